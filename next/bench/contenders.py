@@ -1,0 +1,72 @@
+"""How each queue is installed, filled and counted. All three keep finished work: pgmq in its archive."""
+
+from dataclasses import dataclass
+
+import psycopg
+
+from servers import ROOT
+from switchboard.cli.migrate import migrate
+
+
+@dataclass(frozen=True)
+class Contender:
+    name: str
+    schema_file: str | None  # in the peer's package
+    setup: str  # creates the queue, and a login with the contender's name
+    add_thousand: str
+    count_pending: str
+    count_done: str
+
+    def install(self, url: str) -> None:
+        with psycopg.connect(url, autocommit=True) as connection:
+            if self.schema_file:
+                connection.execute((ROOT / ".venv/peers" / self.schema_file).read_bytes())
+            else:
+                migrate(url)
+            connection.execute(self.setup)
+
+
+SWITCHBOARD = Contender(
+    name="switchboard",
+    schema_file=None,
+    setup="""
+        select switchboard.create_human('bench');
+        select switchboard.vend_endpoint('bench', 'bench', '{bench}');
+        create role switchboard login in role switchboard_app""",
+    add_thousand="""
+        select count(*) from switchboard.create_todos('bench', (
+            select jsonb_agg(jsonb_build_object('queue', 'bench', 'title', 'Benchmark', 'payload', %s::jsonb))
+            from generate_series(1, 1000)))""",
+    count_pending="select count(*) from switchboard.todos where state = 'pending'",
+    count_done="select count(*) from switchboard.todos where state = 'done'",
+)
+
+PGMQ = Contender(
+    name="pgmq",
+    schema_file="pgmq/sql/pgmq.sql",
+    setup="""
+        select pgmq.create('bench');
+        create role pgmq login;
+        grant usage on schema pgmq to pgmq;
+        grant all on all tables in schema pgmq to pgmq""",
+    add_thousand="select count(*) from pgmq.send_batch('bench', array_fill(%s::jsonb, '{1000}'))",
+    count_pending="select count(*) from pgmq.q_bench",
+    count_done="select count(*) from pgmq.a_bench",
+)
+
+PROCRASTINATE = Contender(
+    name="procrastinate",
+    schema_file="procrastinate/sql/schema.sql",
+    setup="""
+        select procrastinate_register_worker_v1() from generate_series(1, 16);
+        create role procrastinate login;
+        grant all on all tables in schema public to procrastinate;
+        grant all on all sequences in schema public to procrastinate""",
+    add_thousand="""
+        select procrastinate_defer_jobs_v1(array_fill(
+            ('bench', 'Benchmark', 0, null, null, %s::jsonb, null)::procrastinate_job_to_defer_v1, '{1000}'))""",
+    count_pending="select count(*) from procrastinate_jobs where status = 'todo'",
+    count_done="select count(*) from procrastinate_jobs where status = 'succeeded'",
+)
+
+CONTENDERS = [SWITCHBOARD, PGMQ, PROCRASTINATE]

@@ -1,0 +1,1 @@
+select id from switchboard.create_todo('bench', 'bench', 'Benchmark', :payload);

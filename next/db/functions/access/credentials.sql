@@ -1,0 +1,167 @@
+-- How callers prove who they are: an endpoint's credential, an operator's token, or a database login that is bound to
+-- an endpoint. Only the SHA-256 digest of a credential or token is stored.
+
+create or replace function switchboard.authenticate(p_credential text, p_slug text) returns jsonb
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+as $$
+declare
+    v_caller caller := find_caller(p_credential);
+begin
+    return (
+        select jsonb_build_object(
+            'endpoint_id', e.id, 'slug', e.slug, 'queues', e.queues, 'channels', e.channels,
+            'needs_secret', array(select o.name from operations o
+                                  where o.name = any (e.operations) and o.agent_schema->'properties' ? 'signing_secret'))
+        from endpoints e where e.slug = p_slug and v_caller.role = 'agent' and v_caller.name = p_slug);
+end $$;
+
+comment on function switchboard.authenticate is
+'For the server: returns {endpoint_id, slug, queues, channels, needs_secret} if the credential belongs to this active
+endpoint, otherwise null. needs_secret lists the granted operations for which call needs p_encrypted_secret.';
+
+
+create or replace function switchboard.rotate_credential(p_endpoint text) returns text
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$ select switchboard.run('rotate_credential', jsonb_build_object('endpoint', p_endpoint))->>'credential' $$;
+
+comment on function switchboard.rotate_credential is
+'Returns a new credential for an endpoint, shown only once. The old one stops working at once; leases are not affected.
+Errors: not_found, conflict (revoked or expired).';
+
+
+create or replace function switchboard.bind_login(p_endpoint text, p_login text) returns void
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$ select switchboard.run('bind_login', jsonb_build_object('endpoint', p_endpoint, 'login', p_login)) $$;
+
+comment on function switchboard.bind_login is
+'Lets a database login act as one endpoint, within its grant. The login must be a member of switchboard_worker only.
+It passes null as p_endpoint, and its own name or name/anything as p_owner.
+Errors: invalid_argument, not_found, conflict (already bound, or the endpoint is not active).';
+
+
+create or replace function switchboard.unbind_login(p_login text) returns void
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$ select switchboard.run('unbind_login', jsonb_build_object('login', p_login)) $$;
+
+comment on function switchboard.unbind_login is
+'Removes a login''s access to its endpoint. Todos assigned to it stay pending until it is bound again or they are
+discarded. Errors: not_found.';
+
+
+create or replace function switchboard_private.op_rotate_credential(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_endpoint endpoints := lock_endpoint((p_request.endpoint).id);
+begin
+    perform check_active(v_endpoint), write_audit(p_request, null),
+            pg_notify('switchboard_control', v_endpoint.id::text);
+    return jsonb_build_object('credential', replace_credential(v_endpoint));
+end $$;
+
+
+create or replace function switchboard_private.op_bind_login(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_endpoint endpoints := lock_endpoint((p_request.endpoint).id);
+    v_login    text      := p_request.arguments->>'login';
+begin
+    perform check_active(v_endpoint);
+    perform from pg_roles r
+    where r.rolname = v_login and r.rolname not like '%/%' and pg_has_role(r.oid, 'switchboard_worker', 'member')
+      and not pg_has_role(r.oid, 'switchboard_app', 'member') and not pg_has_role(r.oid, 'switchboard_readonly', 'member');
+    if not found then
+        perform raise_invalid('login', 'must be a member of switchboard_worker and of no other Switchboard role, '
+                                       'and have no slash in its name');
+    end if;
+    insert into bound_logins (login, endpoint_id) values (v_login, v_endpoint.id) on conflict do nothing;
+    if not found then
+        perform raise_error('conflict', 'this login is already bound; call unbind_login first');
+    end if;
+    perform write_audit(p_request, null, null, jsonb_build_object('login', v_login));
+    return jsonb_build_object('endpoint', endpoint_json(refresh_endpoint(v_endpoint.id)));
+end $$;
+
+
+create or replace function switchboard_private.op_unbind_login(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_endpoint_id uuid;
+begin
+    delete from bound_logins b where b.login = p_request.arguments->>'login' returning b.endpoint_id into v_endpoint_id;
+    if not found then
+        perform raise_not_found('bound login');
+    end if;
+    p_request.endpoint := lock_endpoint(v_endpoint_id);
+    perform write_audit(p_request, null, p_request.arguments);
+    return jsonb_build_object('endpoint', endpoint_json(refresh_endpoint(v_endpoint_id)));
+end $$;
+
+
+create or replace function switchboard_private.op_create_token(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_token text := 'sbo_' || new_token();
+    v_id    uuid;
+begin
+    insert into credentials (digest, human_id, name, created_at)
+    values (hash_token(v_token), requested_human(p_request), p_request.arguments->>'name', switchboard_private.now())
+    returning id into v_id;
+    return jsonb_build_object('id', v_id, 'token', v_token);
+end $$;
+
+
+create or replace function switchboard_private.op_list_tokens(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('tokens', array(
+        select jsonb_build_object('id', c.id, 'name', c.name, 'created_at', c.created_at) from credentials c
+        where c.human_id = person and c.endpoint_id is null order by c.created_at))
+    from requested_human(p_request) person
+$$;
+
+
+create or replace function switchboard_private.op_revoke_token(p_request request) returns jsonb
+language plpgsql
+as $$
+begin
+    delete from credentials c
+    where c.id = p_request.id and c.endpoint_id is null
+      and ((p_request.caller).role = 'administrator' or c.human_id = (p_request.caller).human_id);
+    if not found then
+        perform raise_not_found('token');
+    end if;
+    return jsonb_build_object('revoked', true);
+end $$;
+
+
+-- Null if the credential is unknown or its endpoint is not active.
+create or replace function switchboard_private.find_caller(p_credential text) returns caller
+language plpgsql
+as $$
+begin
+    return (
+        select row(case when e.id is null then 'operator' else 'agent' end, coalesce(e.slug, h.name), h.id)::caller
+        from credentials c join humans h on h.id = c.human_id left join endpoints e on e.id = c.endpoint_id
+        where c.digest = hash_token(p_credential) and (e.id is null or e.active_until > switchboard_private.now()));
+end $$;
+
+
+create or replace function switchboard_private.replace_credential(p_endpoint endpoints) returns text
+language plpgsql
+as $$
+declare
+    v_credential text := 'sbk_' || new_token();
+begin
+    delete from credentials c where c.endpoint_id = p_endpoint.id;
+    insert into credentials (digest, human_id, endpoint_id, created_at)
+    values (hash_token(v_credential), p_endpoint.human_id, p_endpoint.id, switchboard_private.now());
+    return v_credential;
+end $$;

@@ -1,0 +1,92 @@
+-- People own endpoints and sign in as operators. The audit log records who changed what.
+
+create or replace function switchboard.create_human(p_name text) returns table (id uuid, name text)
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$
+    select (answer #>> '{human,id}')::uuid, answer #>> '{human,name}'
+    from switchboard.run('create_human', jsonb_build_object('name', p_name)) answer
+$$;
+
+comment on function switchboard.create_human is
+'Adds a person who can own endpoints. p_name: unique, up to 100 characters, no slash.
+Errors: invalid_argument, conflict (the name is taken).';
+
+
+create or replace function switchboard_private.op_create_human(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_name  text := p_request.arguments->>'name';
+    v_human humans;
+begin
+    if v_name <> one_line(v_name, 100) or v_name like '%/%' or parse_uuid(v_name) is not null then
+        perform raise_invalid('name', 'must be one line without slashes or extra spaces, and must not be a UUID');
+    end if;
+    insert into humans (name, created_at) values (v_name, switchboard_private.now())
+    on conflict do nothing returning * into v_human;
+    if not found then
+        perform raise_error('conflict', 'this name is taken; choose another one');
+    end if;
+    return jsonb_build_object('human', v_human);
+end $$;
+
+
+create or replace function switchboard_private.op_list_humans(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('humans', array(select to_jsonb(h) from humans h order by h.name))
+$$;
+
+
+create or replace function switchboard_private.op_list_audit(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('audit', array(
+        select to_jsonb(a) from audit_log a
+        where a.endpoint_id = any (p_request.endpoint_ids) and a.id < page_start(p_request)
+        order by a.id desc limit page_size(p_request)))
+$$;
+
+
+create or replace function switchboard_private.find_human(p_name_or_id text) returns humans
+language plpgsql
+as $$
+declare
+    v_human humans;
+begin
+    select * into v_human from humans h where h.name = p_name_or_id or h.id = parse_uuid(p_name_or_id);
+    if not found then
+        perform raise_not_found('person');
+    end if;
+    return v_human;
+end $$;
+
+
+-- The person that an operation is for. An administrator names one; operators can name only themselves.
+create or replace function switchboard_private.requested_human(p_request request) returns uuid
+language plpgsql
+as $$
+declare
+    v_caller caller := p_request.caller;
+    v_name   text   := coalesce(p_request.arguments->>'human', v_caller.human_id::text);
+begin
+    if v_name is null then
+        perform raise_invalid('human', 'is required');
+    elsif v_caller.role = 'operator' and v_name not in (v_caller.name, v_caller.human_id::text) then
+        perform raise_not_found('person');
+    end if;
+    return (find_human(v_name)).id;
+end $$;
+
+
+create or replace function switchboard_private.write_audit(
+    p_request request, p_subject text, p_before jsonb default null, p_after jsonb default null)
+returns void
+language sql
+as $$
+    insert into audit_log (endpoint_id, id, created_at, actor, operation, subject, before, after)
+    select (p_request.endpoint).id, new_id(at), at, (p_request.caller).role || ':' || (p_request.caller).name,
+           p_request.operation, p_subject, nullif(p_before, '{}'), nullif(p_after, '{}')
+    from switchboard_private.now() at
+$$;

@@ -1,0 +1,149 @@
+-- The one entry for MCP, REST, commands and the board: identify the caller, check that it may use the operation,
+-- validate the arguments, find the endpoint, and run the function op_<name>.
+
+create or replace function switchboard.call(
+    p_credential text, p_operation text, p_arguments jsonb default '{}', p_encrypted_secret bytea default null)
+returns jsonb
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off set timezone = 'UTC'
+as $$
+declare
+    v_caller caller := find_caller(p_credential);
+    v_detail jsonb;
+begin
+    if v_caller.role is null then
+        perform raise_error('unauthenticated', 'the credential is not valid; ask its owner for a current one');
+    end if;
+    return run_operation(v_caller, p_operation, p_arguments, p_encrypted_secret);
+exception when sqlstate 'SB000' then  -- any of our own errors
+    get stacked diagnostics v_detail = pg_exception_detail;
+    return jsonb_build_object('error', v_detail || jsonb_build_object('message', sqlerrm));
+end $$;
+
+comment on function switchboard.call is
+'For the server: runs an operation (see the view operations) with an endpoint''s credential or an operator''s token.
+Returns its answer, or {"error": {"code", "message", ...}} after undoing its changes. Errors of PostgreSQL itself are
+raised. p_encrypted_secret replaces the argument signing_secret, which must not reach the database.';
+
+
+create or replace function switchboard.run(
+    p_operation text, p_arguments jsonb default '{}', p_encrypted_secret bytea default null, p_as text default null)
+returns jsonb
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off set timezone = 'UTC'
+as $$
+declare
+    v_caller caller := row('administrator', session_user, null)::caller;
+begin
+    if p_as <> '' then
+        select 'operator', h.name, h.id into v_caller from find_human(p_as) h;
+    end if;
+    return run_operation(v_caller, p_operation, p_arguments, p_encrypted_secret);
+end $$;
+
+comment on function switchboard.run is
+'Runs an operation (see the view operations) as an administrator, or as the person p_as, and returns its answer.
+Example: run(''list_webhooks'', ''{"endpoint": "agent"}''). Unlike call, it raises the errors of the operation.';
+
+
+create or replace function switchboard.list_tools(p_credential text) returns jsonb
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$
+    select to_jsonb(array(
+        select jsonb_build_object(
+            'name', o.name, 'description', o.description, 'inputSchema', o.agent_schema,
+            'annotations', jsonb_build_object(
+                'readOnlyHint', o.http_method = 'GET', 'openWorldHint', false,
+                'destructiveHint', o.http_method in ('PUT', 'DELETE') or o.http_path like '%/rotate'))
+        from find_caller(p_credential) c
+        join endpoints e on c.role = 'agent' and e.slug = c.name
+        join operations o on o.name = any (e.operations)
+        order by o.name))
+$$;
+
+comment on function switchboard.list_tools is
+'For the server: returns the operations that an endpoint''s credential may call, as an array of MCP tools.';
+
+
+create or replace function switchboard_private.run_operation(
+    p_caller caller, p_operation text, p_arguments jsonb, p_encrypted_secret bytea)
+returns jsonb
+language plpgsql
+as $$
+declare
+    v_operation operations;
+    v_request   request;
+    v_answer    jsonb;
+begin
+    if p_caller.role = 'agent' then
+        v_request.endpoint := find_endpoint(p_caller.name);
+    end if;
+    select * into v_operation from operations o
+    where o.name = p_operation and case p_caller.role
+        when 'agent'         then o.name = any ((v_request.endpoint).operations)
+        when 'operator'      then o.access <> 'administrator'
+        when 'administrator' then true end;
+    if not found then
+        perform raise_error('forbidden', 'this operation does not exist or is not granted to you; use one that is listed');
+    end if;
+
+    v_request.operation        := p_operation;
+    v_request.caller           := p_caller;
+    v_request.encrypted_secret := p_encrypted_secret;
+    v_request.arguments        := validate_object(
+        case p_caller.role when 'agent' then v_operation.agent_schema else v_operation.input_schema end,
+        coalesce(nullif(p_arguments, 'null'), '{}'));
+    v_request.id := parse_uuid(v_request.arguments->>'id');
+    if v_operation.target is not null then
+        v_request := find_target(v_request, v_operation.target);
+    end if;
+
+    execute format('select switchboard_private.%I($1)', 'op_' || v_operation.name) into v_answer using v_request;
+    return v_answer;
+end $$;
+
+
+-- Tenancy for operations: sets the endpoint of a request. An agent has its own. For an operator it is the one that is
+-- named or that owns the id, among the operator's endpoints. An administrator can reach all endpoints.
+create or replace function switchboard_private.find_target(p_request request, p_target text) returns request
+language plpgsql
+as $$
+declare
+    v_caller caller := p_request.caller;
+    v_id     uuid;
+begin
+    if p_request.arguments ? 'endpoint' then
+        p_request.endpoint := find_endpoint(p_request.arguments->>'endpoint');
+        if (p_request.endpoint).id is null or (p_request.endpoint).human_id <> v_caller.human_id then
+            perform raise_not_found('endpoint');
+        end if;
+    end if;
+    if (p_request.endpoint).id is not null then
+        p_request.endpoint_ids := array[(p_request.endpoint).id];
+    else
+        p_request.endpoint_ids := array(
+            select e.id from endpoints e where v_caller.role = 'administrator' or e.human_id = v_caller.human_id);
+    end if;
+    if p_target in ('endpoint', 'endpoints') then
+        return p_request;
+    end if;
+
+    select candidate into v_id from unnest(p_request.endpoint_ids) candidate
+    where case p_target
+        when 'todo'    then (select true from todos x where x.endpoint_id = candidate and x.id = p_request.id)
+        when 'event'   then (select true from event_by_id(candidate, p_request.id))
+        when 'webhook' then (select true from webhooks x where x.endpoint_id = candidate and x.id = p_request.id)
+        when 'hook'    then (select true from notify_hooks x where x.endpoint_id = candidate and x.id = p_request.id) end;
+    if not found then
+        perform raise_not_found(p_target);
+    end if;
+    p_request.endpoint := (select e from endpoints e where e.id = v_id);
+    return p_request;
+end $$;
+
+
+-- The queues whose todos the caller may read. Null means all, including quarantine.
+create or replace function switchboard_private.visible_queues(p_request request) returns text[]
+language sql immutable
+as $$ select case when (p_request.caller).role = 'agent' then (p_request.endpoint).queues end $$;

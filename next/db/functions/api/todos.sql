@@ -1,0 +1,192 @@
+-- The operations on todos. They pass their arguments to the functions in todos/, with the caller's name as the owner.
+
+create or replace function switchboard_private.op_create_todo(p_request request) returns jsonb
+language sql
+as $$
+    select todo_answer(read_todo(t.endpoint_id, null, t.id)) || jsonb_build_object('created', t.created)
+    from add_todo(p_request.endpoint, parse_todo(p_request.endpoint, switchboard_private.now(),
+        case (p_request.caller).role when 'agent' then 'agent' else 'operator' end, p_request.arguments - 'endpoint')) t
+$$;
+
+
+-- The server handles wait_seconds by calling again.
+create or replace function switchboard_private.op_claim_next(p_request request, p_bytes integer default 30000)
+returns jsonb
+language plpgsql
+as $$
+declare
+    v_endpoint endpoints := p_request.endpoint;
+    v_queues   text[]    := text_array(p_request.arguments->'queues');
+    v_todo     switchboard.todo;
+begin
+    select * into v_todo from switchboard.claim_next(
+        v_endpoint.slug, (p_request.caller).name, v_queues, (p_request.arguments->'lease_ttl_seconds')::integer);
+    if found then
+        return '{"empty": false}' || claim_answer(v_endpoint, v_todo, p_bytes);
+    end if;
+    return '{"empty": true}' || coalesce((
+        select jsonb_build_object('deferred', jsonb_agg(deferral_json(b) || jsonb_build_object('pending', pending)))
+        from unnest(v_endpoint.limited_queues) q, read_budget(v_endpoint.id, q) b,
+             count_pending(v_endpoint, q, 10000) pending
+        where (v_queues is null or q = any (v_queues)) and b.status <> 'open' and pending > 0
+        having count(*) > 0), '{}');
+end $$;
+
+
+create or replace function switchboard_private.op_claim(p_request request) returns jsonb
+language sql
+as $$
+    select claim_answer(p_request.endpoint, switchboard.claim((p_request.endpoint).slug, p_request.id,
+        (p_request.caller).name, (p_request.arguments->'lease_ttl_seconds')::integer))
+$$;
+
+
+create or replace function switchboard_private.op_heartbeat(p_request request) returns jsonb
+language sql
+as $$
+    select todo_answer(switchboard.heartbeat((p_request.endpoint).slug, p_request.id, acting_owner(p_request),
+        (p_request.arguments->'lease_ttl_seconds')::integer, p_request.arguments->>'lease_token',
+        p_request.arguments->>'progress'))
+$$;
+
+
+create or replace function switchboard_private.op_complete(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_answer jsonb := ended_answer(p_request, switchboard.complete((p_request.endpoint).slug, p_request.id,
+        acting_owner(p_request), p_request.arguments->'result', p_request.arguments->>'lease_token'));
+begin
+    if p_request.arguments->'claim_next' is distinct from 'true' then
+        return v_answer;
+    elsif (p_request.caller).role = 'agent' and 'claim_next' <> all ((p_request.endpoint).operations) then
+        perform raise_error('forbidden', 'this endpoint may not call claim_next; call complete without it');
+    end if;
+    return v_answer || jsonb_build_object('next', op_claim_next(p_request, 30000 - octet_length(v_answer::text)));
+end $$;
+
+
+create or replace function switchboard_private.op_fail(p_request request) returns jsonb
+language sql
+as $$
+    select ended_answer(p_request, switchboard.fail((p_request.endpoint).slug, p_request.id, acting_owner(p_request),
+        p_request.arguments->'result', p_request.arguments->>'lease_token', (p_request.arguments->'retry')::boolean))
+$$;
+
+
+create or replace function switchboard_private.op_release(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_available_at timestamptz := coalesce((p_request.arguments->>'available_at')::timestamptz,
+        switchboard_private.now() + (p_request.arguments->'delay_seconds')::integer * interval '1 second');
+begin
+    if p_request.arguments ?& '{available_at,delay_seconds}' then
+        perform raise_invalid('delay_seconds', 'cannot be used together with available_at');
+    end if;
+    return ended_answer(p_request, switchboard.release((p_request.endpoint).slug, p_request.id, acting_owner(p_request),
+        p_request.arguments->>'lease_token', v_available_at, p_request.arguments->>'reason'));
+end $$;
+
+
+create or replace function switchboard_private.op_retry(p_request request) returns jsonb
+language sql
+as $$
+    select todo_answer(switchboard.retry((p_request.endpoint).slug, p_request.id))
+$$;
+
+
+create or replace function switchboard_private.op_retry_failed(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object(
+        'retried', switchboard.retry_failed((p_request.endpoint).slug, p_request.arguments->>'queue'))
+$$;
+
+
+create or replace function switchboard_private.op_get_todo(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_todo switchboard.todo := read_todo((p_request.endpoint).id, visible_queues(p_request), p_request.id);
+begin
+    if not p_request.arguments ?| '{field,offset}' then
+        return jsonb_build_object('todo', todo_json(v_todo) || todo_deferral(v_todo));
+    elsif p_request.arguments->>'field' = 'result' then
+        -- A todo that is being retried has no result of its own, so this is the previous attempt's.
+        return text_piece(coalesce(v_todo.result, (
+            select a.result from attempts a where a.endpoint_id = v_todo.endpoint_id and a.todo_id = v_todo.id
+            order by a.number desc limit 1), 'null')::text, p_request);
+    end if;
+    return text_piece(v_todo.payload::text, p_request);
+end $$;
+
+
+create or replace function switchboard_private.op_todo_history(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('attempts', array(
+        select to_jsonb(a) - 'endpoint_id' - 'todo_id' from all_attempts a
+        where a.endpoint_id = (p_request.endpoint).id and a.todo_id = p_request.id order by a.number))
+$$;
+
+
+create or replace function switchboard_private.op_list_todos(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_queue  text   := p_request.arguments->>'queue';
+    v_queues text[] := case when v_queue is null then visible_queues(p_request) else array[v_queue] end;
+    v_page   jsonb  := '[]';
+    v_item   jsonb;
+    v_todo   switchboard.todo;
+begin
+    if v_queue is not null and (p_request.caller).role = 'agent' then
+        perform check_queue(p_request.endpoint, v_queue);
+    end if;
+    for v_todo in
+        select t.* from unnest(p_request.endpoint_ids) e,
+            read_todos(e, v_queues, p_request.arguments->>'state', page_size(p_request) + 1, page_start(p_request)) t
+        order by t.id desc
+    loop
+        v_item := todo_deferral(v_todo) || case when p_request.arguments->'include_payload' = 'true'
+                                                then todo_json(v_todo, 28000) else todo_summary(v_todo) end;
+        if jsonb_array_length(v_page) = page_size(p_request)
+           or ((p_request.caller).role = 'agent' and octet_length((v_page || v_item)::text) > 30000) then
+            return jsonb_build_object('todos', v_page, 'next_before', v_page -> -1 -> 'id');
+        end if;
+        v_page := v_page || v_item;
+    end loop;
+    return jsonb_build_object('todos', v_page);
+end $$;
+
+
+-- The caller's name. With "force", which agents cannot pass, it is the name of the todo's current owner.
+create or replace function switchboard_private.acting_owner(p_request request) returns text
+language plpgsql
+as $$
+declare
+    v_owner text;
+begin
+    if p_request.arguments->'force' = 'true' then
+        select t.owner into v_owner from todos t
+        where t.endpoint_id = (p_request.endpoint).id and t.id = p_request.id and t.status = 'claimed'
+        for no key update;
+        if not found then
+            perform raise_error('conflict', 'only a claimed todo can be overridden');
+        end if;
+        perform write_audit(p_request, p_request.id::text, jsonb_build_object('owner', v_owner));
+    end if;
+    return coalesce(v_owner, (p_request.caller).name);
+end $$;
+
+
+create or replace function switchboard_private.ended_answer(p_request request, p_todo switchboard.todo) returns jsonb
+language plpgsql
+as $$
+begin
+    if p_request.arguments->'force' = 'true' then
+        perform mark_overridden(p_todo.endpoint_id, p_todo.id);
+    end if;
+    return todo_answer(p_todo);
+end $$;

@@ -1,0 +1,42 @@
+-- Who may do what. Only switchboard_owner can touch the tables; everybody else goes through schema switchboard.
+--
+--   switchboard_readonly   reads everything
+--   switchboard_worker     works on the todos of the endpoint that its login is bound to
+--   switchboard_cron       runs maintenance
+--   switchboard_app        the server and trusted programs: all of the above, for every endpoint
+--   switchboard_admin      is a member of switchboard_app, and also manages people, endpoints and budgets
+
+set local search_path = switchboard;
+
+revoke all on all functions in schema switchboard, switchboard_private
+from public, switchboard_readonly, switchboard_worker, switchboard_cron, switchboard_app, switchboard_admin;
+
+grant usage on schema switchboard to switchboard_readonly, switchboard_worker, switchboard_cron, switchboard_app;
+
+grant select on todos, attempts, queues, events, statistics, totals, operations
+to switchboard_readonly, switchboard_worker, switchboard_app;
+
+grant execute on function
+    get_todo, list_todos, todo_history, admission_status, admission_window,
+    switchboard_private.as_todo, switchboard_private.now  -- views call functions with the rights of their reader
+to switchboard_readonly, switchboard_worker, switchboard_app;
+
+grant execute on function
+    create_todo, create_todos, claim_next, claim, heartbeat, complete, complete_batch, complete_and_claim_next, fail,
+    release, retry, retry_failed, admit_claim
+to switchboard_worker, switchboard_app;
+
+grant execute on function
+    reap_expired, requeue_due_retries, sweep_stalled, reopen_admission, retire_endpoints, aggregate_statistics, prune,
+    refresh_scan_hints, late_jobs
+to switchboard_cron, switchboard_app;
+
+grant execute on function
+    authenticate, list_tools, call, find_webhook, receive_delivery, refuse_delivery, take_doorbells, take_hook_calls,
+    finish_hook_call
+to switchboard_app;
+
+grant execute on function
+    run, create_human, vend_endpoint, update_endpoint, rotate_credential, revoke_endpoint, bind_login, unbind_login,
+    set_admission_policy, clear_admission_policy, pause_queue, resume_queue
+to switchboard_admin;

@@ -1,0 +1,135 @@
+-- Maintenance. pg_cron runs each job every 30 seconds in a transaction of its own, and the server runs any that is late.
+--
+-- A job can be called at any time and from anywhere. It returns 0 if it is already running, skips rows that are locked,
+-- and stops after about half a second. A job that stopped early counts as late, so the server continues it at once.
+
+insert into maintenance_jobs (name)
+select unnest(array['reap_expired', 'requeue_due_retries', 'sweep_stalled', 'reopen_admission', 'retire_endpoints',
+                    'aggregate_statistics', 'prune', 'refresh_scan_hints'])
+except select name from maintenance_jobs;
+
+
+create or replace function switchboard.reap_expired() returns integer
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$ select run_job('reap_expired') $$;
+
+comment on function switchboard.reap_expired is
+'Maintenance: makes todos with an expired lease pending, or dead letters on their last attempt. Returns how many.
+SPEC-0003.';
+
+
+create or replace function switchboard.requeue_due_retries() returns integer
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$ select run_job('requeue_due_retries') $$;
+
+comment on function switchboard.requeue_due_retries is
+'Maintenance: makes retrying and scheduled todos pending when their time has come. Returns how many. SPEC-0003.';
+
+
+create or replace function switchboard.reopen_admission() returns integer
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$ select run_job('reopen_admission') $$;
+
+comment on function switchboard.reopen_admission is
+'Maintenance: sends one notification for each queue whose budget has room again. Returns how many. SPEC-0030.';
+
+
+create or replace function switchboard.retire_endpoints() returns integer
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$ select run_job('retire_endpoints') $$;
+
+comment on function switchboard.retire_endpoints is
+'Maintenance: turns the live todos of revoked and expired endpoints into dead letters. Returns how many.';
+
+
+create or replace function switchboard.prune() returns integer
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$ select run_job('prune') $$;
+
+comment on function switchboard.prune is
+'Maintenance: deletes ended todos, events and audit entries beyond their endpoint''s retention, budget windows and
+statistics after 35 days, and calls of notify hooks after 7 days. Returns how many.';
+
+
+create or replace function switchboard.refresh_scan_hints() returns integer
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$ select run_job('refresh_scan_hints') $$;
+
+comment on function switchboard.refresh_scan_hints is
+'Maintenance: recomputes where claims start reading each queue, so that they find todos that a long transaction
+committed late. Returns the number of endpoints.';
+
+
+create or replace function switchboard.late_jobs() returns setof text
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$
+    select j.name from maintenance_jobs j
+    where j.last_run_at is null or j.has_more
+       or abs(extract(epoch from switchboard_private.now() - j.last_run_at)) > 30  -- the clock may have been put back
+    order by j.name
+$$;
+
+comment on function switchboard.late_jobs is
+'Returns the names of the maintenance functions that have not run in the last 30 seconds or that have work left.';
+
+
+-- Locks a job until the transaction ends. Returns false if it is already running.
+create or replace function switchboard_private.start_job(p_job text) returns boolean
+language plpgsql
+as $$
+begin
+    update maintenance_jobs set last_run_at = switchboard_private.now(), has_more = false
+    where name = (select j.name from maintenance_jobs j where j.name = p_job for update skip locked);
+    return found;
+end $$;
+
+
+-- Runs a job for one endpoint after another, in batches. It starts after the endpoint at which it last stopped.
+create or replace function switchboard_private.run_job(p_job text) returns integer
+language plpgsql
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan
+as $$
+declare
+    v_batch    constant integer := 1000;
+    v_deadline timestamptz      := clock_timestamp() + interval '0.4 seconds';
+    v_now      timestamptz      := switchboard_private.now();
+    v_total    integer          := 0;
+    v_count    integer;
+    v_endpoint endpoints;
+begin
+    if not start_job(p_job) then
+        return 0;
+    end if;
+    for v_endpoint in
+        select e.* from endpoints e, maintenance_jobs j
+        where j.name = p_job and case p_job when 'prune' then true
+                                            when 'retire_endpoints' then e.active_until <= v_now
+                                            else e.active_until > v_now end
+        order by e.id <= j.last_endpoint_id, e.id
+    loop
+        loop
+            v_count := case p_job
+                when 'reap_expired'        then release_due(v_endpoint, '{claimed}', v_batch)
+                when 'requeue_due_retries' then release_due(v_endpoint, '{retrying,scheduled}', v_batch)
+                when 'reopen_admission'    then reopen_deferred_queues(v_endpoint)
+                when 'retire_endpoints'    then end_live_todos(v_endpoint, v_batch)
+                when 'prune'               then prune_endpoint(v_endpoint, 10 * v_batch)
+                when 'refresh_scan_hints'  then reset_hints(v_endpoint)
+            end;
+            v_total := v_total + v_count;
+            if clock_timestamp() > v_deadline then
+                update maintenance_jobs j set has_more = true, last_endpoint_id = v_endpoint.id where j.name = p_job;
+                return v_total;
+            end if;
+            exit when v_count < v_batch;
+        end loop;
+    end loop;
+    return v_total;
+end $$;

@@ -1,0 +1,100 @@
+-- Retention: what the job prune deletes. Live todos and their events are never deleted.
+-- Ids sort by time, so "older than" is a range of the primary key.
+
+-- Deletes up to p_limit rows of each kind and returns how many.
+create or replace function switchboard_private.prune_endpoint(p_endpoint endpoints, p_limit integer) returns integer
+language plpgsql
+as $$
+declare
+    v_now         timestamptz := switchboard_private.now();
+    v_cutoff      timestamptz := v_now - p_endpoint.retention_days * interval '24 hours';
+    v_cutoff_id   uuid        := new_id(v_cutoff);
+    v_week_ago_id uuid        := new_id(v_now - interval '7 days');
+    v_count       integer;
+begin
+    with old_audit as (
+        delete from audit_log where ctid = any (array(
+            select a.ctid from audit_log a where a.endpoint_id = p_endpoint.id and a.id < v_cutoff_id limit p_limit))
+        returning 1
+    ), old_calls as (
+        delete from outbox where ctid = any (array(
+            select o.ctid from outbox o where o.endpoint_id = p_endpoint.id and o.id < v_week_ago_id
+            limit p_limit for update skip locked))
+        returning 1
+    ), old_statistics as (
+        delete from queue_statistics where ctid = any (array(
+            select s.ctid from queue_statistics s
+            where s.endpoint_id = p_endpoint.id and s.minute < v_now - interval '35 days' limit p_limit))
+        returning 1
+    ), old_windows as (
+        delete from admission_windows w
+        where w.endpoint_id = p_endpoint.id and w.window_start < v_now - interval '35 days'
+        returning 1
+    )
+    select count(*) into v_count
+    from (table old_audit union all table old_calls union all table old_statistics union all table old_windows) deleted;
+
+    return v_count + prune_todos(p_endpoint, v_cutoff, p_limit) + prune_events(p_endpoint, v_cutoff_id, p_limit);
+end $$;
+
+
+create or replace function switchboard_private.prune_todos(p_endpoint endpoints, p_cutoff timestamptz, p_limit integer)
+returns integer
+language plpgsql
+set plan_cache_mode = force_custom_plan
+as $$
+declare
+    v_excess_id uuid;  -- the newest ended todo beyond retention_rows
+    v_last_id   uuid;
+    v_ids       uuid[];
+begin
+    if p_endpoint.retention_rows > 0 then
+        v_excess_id := (
+            (select t.id from todos t where t.endpoint_id = p_endpoint.id and t.status = 'done'
+               and t.finished_at is not null order by t.id desc)
+            union all
+            (select t.id from todos t where t.endpoint_id = p_endpoint.id and t.status = 'dead_letter'
+               and t.finished_at is not null order by t.id desc)
+            order by id desc offset p_endpoint.retention_rows limit 1);
+    end if;
+    v_last_id := greatest(v_excess_id, new_id(p_cutoff));
+
+    with deleted as (
+        delete from todos where ctid = any (array(
+            select ended.ctid from unnest('{done,dead_letter}'::todo_status[]) s, lateral (
+                select t.ctid from todos t
+                where t.endpoint_id = p_endpoint.id and t.status = s and t.finished_at is not null and t.id <= v_last_id
+                  and (t.id <= v_excess_id or t.finished_at < p_cutoff)
+                order by t.id limit p_limit for update skip locked) ended
+            limit p_limit))
+        returning id)
+    select array_agg(id) into v_ids from deleted;
+    if v_ids is null then
+        return 0;
+    end if;
+
+    delete from attempts a where a.endpoint_id = p_endpoint.id and a.todo_id = any (v_ids);
+    delete from doorbell_rings r where r.endpoint_id = p_endpoint.id and r.todo_id = any (v_ids);
+    return cardinality(v_ids);
+end $$;
+
+
+create or replace function switchboard_private.prune_events(p_endpoint endpoints, p_cutoff_id uuid, p_limit integer)
+returns integer
+language plpgsql
+as $$
+declare
+    v_count   integer;
+    v_last_id uuid := greatest(p_cutoff_id, (
+        select e.id from events e where e.endpoint_id = p_endpoint.id and p_endpoint.retention_rows > 0
+        order by e.id desc offset p_endpoint.retention_rows limit 1));
+begin
+    delete from events where ctid = any (array(
+        select e.ctid from events e
+        where e.endpoint_id = p_endpoint.id and e.id <= v_last_id
+          and (select t.finished_at is null from todos t
+               where t.endpoint_id = e.endpoint_id and t.id = e.todo_id) is not true
+        order by e.id limit p_limit for update skip locked));
+    get diagnostics v_count = row_count;
+    return v_count;
+end $$;

@@ -1,0 +1,67 @@
+-- Managing notify hooks: URLs that are called when work is ready.
+-- Only the form of a URL is checked here. The server that sends a call must check the address that it connects to.
+
+create or replace function switchboard_private.op_create_notify_hook(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_endpoint endpoints := lock_endpoint((p_request.endpoint).id);
+    v_queues   text[]    := text_array(p_request.arguments->'queues');
+    v_hook     notify_hooks;
+begin
+    perform check_active(v_endpoint);
+    perform check_queue(v_endpoint, q) from unnest(v_queues) q;
+    if p_request.arguments->>'url' !~ '^https?://[][A-Za-z0-9._:-]+([/?][!-~]*)?$' then
+        perform raise_invalid('url', 'must be an http or https URL without a user name, password or spaces');
+    elsif (select count(*) from notify_hooks h where h.endpoint_id = v_endpoint.id) >= 5 then
+        perform raise_error('limit_exceeded', 'an endpoint can have 5 notify hooks; delete one first');
+    end if;
+
+    insert into notify_hooks (endpoint_id, url, queues, encrypted_secret, created_at)
+    values (v_endpoint.id, p_request.arguments->>'url', v_queues, required_secret(p_request), switchboard_private.now())
+    returning * into v_hook;
+    perform refresh_endpoint(v_endpoint.id), write_audit(p_request, v_hook.id::text, null, hook_json(v_hook));
+    return jsonb_build_object('hook', hook_json(v_hook), 'signing_secret', null);
+end $$;
+
+
+create or replace function switchboard_private.op_list_notify_hooks(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('hooks', array(
+        select hook_json(h) from notify_hooks h where h.endpoint_id = any (p_request.endpoint_ids)
+        order by h.created_at))
+$$;
+
+
+create or replace function switchboard_private.op_rotate_notify_hook(p_request request) returns jsonb
+language sql
+as $$
+    select write_audit(p_request, p_request.id::text);
+    update notify_hooks h
+    set encrypted_secret = required_secret(p_request), previous_secret = h.encrypted_secret,
+        previous_until = switchboard_private.now() + interval '24 hours', failing_since = null, disabled_until = null
+    where h.endpoint_id = (p_request.endpoint).id and h.id = p_request.id
+    returning jsonb_build_object('hook', hook_json(h), 'signing_secret', null);
+$$;
+
+
+create or replace function switchboard_private.op_delete_notify_hook(p_request request) returns jsonb
+language sql
+as $$
+    select lock_endpoint((p_request.endpoint).id);
+    delete from notify_hooks h where h.endpoint_id = (p_request.endpoint).id and h.id = p_request.id;
+    select refresh_endpoint((p_request.endpoint).id), write_audit(p_request, p_request.id::text);
+    select jsonb_build_object('deleted', true);
+$$;
+
+
+-- The URL is shown without its query string, which often contains a token.
+create or replace function switchboard_private.hook_json(p_hook notify_hooks) returns jsonb
+language sql stable
+as $$
+    select jsonb_build_object(
+        'id', p_hook.id, 'endpoint_id', p_hook.endpoint_id, 'url', regexp_replace(p_hook.url, '[?].*', '?…'),
+        'queues', p_hook.queues, 'enabled', p_hook.disabled_until is null, 'failing_since', p_hook.failing_since,
+        'created_at', p_hook.created_at)
+$$;

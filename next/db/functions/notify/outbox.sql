@@ -1,0 +1,130 @@
+-- The outbox holds the calls of notify hooks. A call is added in the transaction that makes its todo ready, so a crash
+-- cannot lose it. Any number of servers take calls, send them and report the outcome.
+
+create or replace function switchboard.take_hook_calls(p_limit integer default 10)
+returns table (endpoint_id uuid, id uuid, try integer, url text, encrypted_secrets bytea[], body jsonb)
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off set timezone = 'UTC'
+as $$
+declare
+    v_now   timestamptz := switchboard_private.now();
+    v_taken integer     := 0;
+    v_due   record;
+    v_call  outbox;
+begin
+    -- The first call of every queue comes before the second call of any, so that a long queue delays no other.
+    for v_due in
+        select e as endpoint, h as hook, c.id
+        from notify_hooks h join endpoints e on e.id = h.endpoint_id, unnest(e.queues) q,
+        lateral (select o.id, o.due_at, row_number() over (order by o.due_at rows unbounded preceding) as turn
+                 from outbox o
+                 where o.endpoint_id = e.id and o.hook_id = h.id and o.queue = q and o.due_at <= v_now
+                 order by o.due_at limit 100) c
+        where e.active_until > v_now and (h.disabled_until <= v_now) is not false
+        order by c.turn, random()
+    loop
+        exit when v_taken >= least(coalesce(p_limit, 10), 100);
+        select * into v_call from outbox o
+        where o.endpoint_id = (v_due.hook).endpoint_id and o.id = v_due.id and (o.due_at <= v_now) is true
+        for update skip locked;
+        continue when not found;
+
+        body := start_hook_call(v_due.endpoint, v_due.hook, v_call);
+        continue when body is null;
+        v_taken := v_taken + 1;
+        return query
+        select h.endpoint_id, v_call.id, v_call.tries + 1, h.url,
+               valid_secrets(h.encrypted_secret, h.previous_secret, h.previous_until), body
+        from (select (v_due.hook).*) h;
+    end loop;
+end $$;
+
+comment on function switchboard.take_hook_calls is
+'For the server: returns up to p_limit (at most 100) calls of notify hooks to send. Report each with finish_hook_call
+within 15 seconds, or it is returned again with the same id. Calls for todos that are no longer ready are skipped.';
+
+
+create or replace function switchboard.finish_hook_call(
+    p_endpoint text, p_id uuid, p_try integer, p_error text default null)
+returns void
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+as $$
+declare
+    v_endpoint endpoints   := find_endpoint(p_endpoint);
+    v_now      timestamptz := switchboard_private.now();
+    v_delays   interval[]  := '{1 second, 5 seconds}';
+    v_hook_id  uuid;
+begin
+    update outbox o
+    set outcome = case when p_error is null then 'delivered' when o.tries >= 3 then 'failed' end,
+        due_at  = case when p_error is not null then v_now + v_delays[o.tries] end,
+        error   = one_line(p_error, 200)
+    where o.endpoint_id = v_endpoint.id and o.id = p_id and o.tries = p_try and o.outcome is null
+    returning o.hook_id into v_hook_id;
+
+    if p_error is null then
+        update notify_hooks h set failing_since = null, disabled_until = null
+        where h.endpoint_id = v_endpoint.id and h.id = v_hook_id and h.failing_since is not null;
+    else
+        update notify_hooks h
+        set failing_since  = coalesce(h.failing_since, v_now),
+            disabled_until = case when h.failing_since <= v_now - interval '24 hours' then v_now + interval '1 hour' end
+        where h.endpoint_id = v_endpoint.id and h.id = v_hook_id;
+    end if;
+end $$;
+
+comment on function switchboard.finish_hook_call is
+'For the server: records the outcome of a call from take_hook_calls. p_error: null if it succeeded. A call has 3 tries.
+A hook that has failed for a day is switched off and tried once an hour. Its first success switches it on again.';
+
+
+create or replace function switchboard_private.add_hook_calls(
+    p_endpoint_id uuid, p_queue text, p_ids uuid[], p_reason text)
+returns void
+language plpgsql
+as $$
+declare
+    v_now timestamptz := switchboard_private.now();
+begin
+    insert into outbox (endpoint_id, id, hook_id, todo_id, queue, reason, due_at)
+    select p_endpoint_id, new_id(v_now), h.id, given.id, p_queue, p_reason, v_now
+    from notify_hooks h, unnest(p_ids) given (id)
+    where h.endpoint_id = p_endpoint_id and (h.queues is null or p_queue = any (h.queues))
+      and (select t.trust_mode from todos t where t.endpoint_id = p_endpoint_id and t.id = given.id) <> 'open';
+end $$;
+
+
+-- Starts a try of a locked call and returns the body to send, or null if nothing should be sent.
+create or replace function switchboard_private.start_hook_call(p_endpoint endpoints, p_hook notify_hooks, p_call outbox)
+returns jsonb
+language plpgsql
+as $$
+declare
+    v_now  timestamptz := switchboard_private.now();
+    v_todo todos;
+begin
+    select * into v_todo from todos t where t.endpoint_id = p_endpoint.id and t.id = p_call.todo_id;
+    if p_call.tries >= 3 or v_todo.status is distinct from 'pending' or not has_room(p_endpoint, p_call.queue) then
+        update outbox o set due_at = null, outcome = case when o.tries >= 3 then 'failed' else 'skipped' end
+        where o.endpoint_id = p_endpoint.id and o.id = p_call.id;
+        return null;
+    end if;
+
+    if p_hook.disabled_until is not null then  -- only one call an hour
+        update notify_hooks set disabled_until = v_now + interval '1 hour'
+        where ctid = (select h.ctid from notify_hooks h
+                      where h.endpoint_id = p_endpoint.id and h.id = p_hook.id and h.disabled_until <= v_now
+                      for update skip locked);
+        if not found then
+            return null;
+        end if;
+    end if;
+
+    update outbox o set tries = o.tries + 1, due_at = v_now + interval '15 seconds'
+    where o.endpoint_id = p_endpoint.id and o.id = p_call.id;
+    return jsonb_strip_nulls(jsonb_build_object(
+        'type', 'todo.ready', 'reason', p_call.reason, 'todo_id', v_todo.id, 'queue', v_todo.queue,
+        'kind', v_todo.kind, 'source', v_todo.source, 'summary', one_line(v_todo.title, 200),
+        'endpoint', p_endpoint.slug, 'attempt', v_todo.attempt, 'created_at', v_todo.created_at));
+end $$;

@@ -1,0 +1,131 @@
+-- Reading todos. The public functions show what the endpoint may see: the todos of its queues, and so none in
+-- quarantine. Administrators see everything in the view switchboard.todos.
+
+create or replace function switchboard.get_todo(p_endpoint text, p_id uuid) returns switchboard.todo
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+as $$
+declare
+    v_endpoint endpoints := find_endpoint(p_endpoint, 'get_todo');
+begin
+    return read_todo(v_endpoint.id, v_endpoint.queues, p_id);
+end $$;
+
+comment on function switchboard.get_todo is 'Returns one todo. Errors: not_found.';
+
+
+create or replace function switchboard.list_todos(
+    p_endpoint text, p_queue text default null, p_state text default null, p_limit integer default 50,
+    p_before uuid default null)
+returns setof switchboard.todo
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+as $$
+declare
+    v_endpoint endpoints := find_endpoint(p_endpoint, 'list_todos');
+begin
+    if p_limit < 1 then
+        perform raise_invalid('limit', 'must be at least 1');
+    elsif p_state not in ('', 'pending', 'claimed', 'done', 'failed') then
+        perform raise_invalid('state', 'must be one of: pending, claimed, done, failed');
+    elsif p_queue <> '' and v_endpoint.id is not null then
+        perform check_queue(v_endpoint, p_queue);
+    end if;
+    return query select * from read_todos(
+        v_endpoint.id, case when p_queue <> '' then array[p_queue] else v_endpoint.queues end, nullif(p_state, ''),
+        least(coalesce(p_limit, 50), 200), p_before);
+end $$;
+
+comment on function switchboard.list_todos is
+'Returns up to p_limit todos (at most 200), newest first. For the next page, pass the last id as p_before.
+p_state: pending, claimed, done or failed. Errors: invalid_argument, forbidden (queue).';
+
+
+-- A row of the table as callers see it. PostgreSQL reduces (as_todo(t)).* to plain columns, but only while each
+-- value has the same collation as its field in switchboard.todo. Otherwise it builds the whole row for that field.
+create or replace function switchboard_private.as_todo(p_row todos, p_lease_token text default null)
+returns switchboard.todo
+language sql immutable
+as $$
+    select row(
+        p_row.id, p_lease_token collate "C", case when p_row.status = 'claimed' then p_row.due_at end,
+        p_row.endpoint_id, p_row.queue,
+        case p_row.status when 'claimed' then 'claimed' when 'done' then 'done'
+                          when 'pending' then 'pending' when 'scheduled' then 'pending' else 'failed' end,
+        p_row.title, p_row.attempt, p_row.max_attempts, p_row.owner, nullif(p_row.assignee, ''),
+        p_row.kind, p_row.source, p_row.trust_mode, p_row.idempotency_key, p_row.event_id, p_row.created_at,
+        case when p_row.status = 'scheduled' then p_row.due_at end, p_row.claimed_at,
+        case when p_row.status = 'retrying' then p_row.due_at end, p_row.finished_at,
+        p_row.progress, p_row.result, p_row.payload)::switchboard.todo
+$$;
+
+
+-- Raises not_found unless the todo is in one of p_queues. Null allows any queue.
+create or replace function switchboard_private.read_todo(p_endpoint_id uuid, p_queues text[], p_id uuid)
+returns switchboard.todo
+language plpgsql
+as $$
+declare
+    v_todo switchboard.todo;
+begin
+    select (as_todo(t)).* into v_todo from todos t where t.endpoint_id = p_endpoint_id and t.id = p_id;
+    if not found or v_todo.queue <> all (p_queues) then
+        perform raise_not_found('todo');
+    end if;
+    return v_todo;
+end $$;
+
+
+-- Planned for each call, because the best index depends on the filters. There is one branch per partial index.
+create or replace function switchboard_private.read_todos(
+    p_endpoint_id uuid, p_queues text[], p_state text, p_limit integer, p_before uuid)
+returns setof switchboard.todo
+language plpgsql
+set plan_cache_mode = force_custom_plan
+as $$
+declare
+    v_due      todo_status := case p_state when 'pending' then 'scheduled' when 'claimed' then 'claimed'
+                                           when 'failed' then 'retrying' end;
+    v_finished todo_status := case p_state when 'done' then 'done' when 'failed' then 'dead_letter' end;
+begin
+    return query
+    with matching as not materialized (
+        select t.ctid as row_id, t.id, t.status, t.due_at, t.finished_at from todos t
+        where t.endpoint_id = p_endpoint_id and (p_queues is null or t.queue = any (p_queues))
+          and (p_before is null or t.id < p_before))
+    select (as_todo(t)).* from todos t
+    where t.ctid = any (array(
+        (select row_id from matching where p_state is null order by id desc limit p_limit)
+        union all
+        (select row_id from matching where p_state = 'pending' and status = 'pending' order by id desc limit p_limit)
+        union all
+        (select row_id from matching where status = v_due and due_at is not null order by id desc limit p_limit)
+        union all
+        (select row_id from matching where status = v_finished and finished_at is not null
+         order by id desc limit p_limit)))
+    order by t.id desc limit p_limit;
+end $$;
+
+
+-- A queue in claim order, for one assignee ('' for unassigned todos). Inlined into its callers, which add a LIMIT.
+create or replace function switchboard_private.pending_todos(
+    p_endpoint_id uuid, p_queue text, p_assignee text, p_from timestamptz default '-infinity')
+returns table (row_id tid, id uuid, created_at timestamptz, queued_at timestamptz, claims integer, trust_mode text)
+language sql stable
+as $$
+    select t.ctid, t.id, t.created_at, t.queued_at, t.claims, t.trust_mode from todos t
+    where t.endpoint_id = p_endpoint_id and t.assignee = p_assignee and t.queue = p_queue and t.status = 'pending'
+      and t.queued_at >= p_from
+    order by t.queued_at
+$$;
+
+
+-- The ORDER BY keeps the planner on todos_due.
+create or replace function switchboard_private.claimed_todos(p_endpoint_id uuid)
+returns table (queue text, claimed_at timestamptz, due_at timestamptz)
+language sql stable
+as $$
+    select t.queue, t.claimed_at, t.due_at from todos t
+    where t.endpoint_id = p_endpoint_id and t.status = 'claimed' and t.due_at is not null
+    order by t.due_at
+$$;

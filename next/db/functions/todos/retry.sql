@@ -1,0 +1,138 @@
+-- How a todo becomes pending again, by request or because its time has come, and how it becomes a dead letter
+-- (SPEC-0003, "Lease-Expiry Requeue" and "Bounded Retries").
+
+create or replace function switchboard.retry(p_endpoint text, p_id uuid) returns switchboard.todo
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+as $$
+declare
+    v_endpoint endpoints        := find_endpoint(p_endpoint, 'retry');
+    v_todo     switchboard.todo := read_todo(v_endpoint.id, v_endpoint.queues, p_id);
+    v_row      tid;
+begin
+    perform check_active(v_endpoint);
+    select t.ctid into v_row from todos t
+    where t.endpoint_id = v_endpoint.id and t.id = p_id and t.status in ('retrying', 'dead_letter')
+    for no key update;
+    if not found then
+        perform raise_error('conflict', 'only a failed todo can be retried', jsonb_build_object('state', v_todo.state));
+    end if;
+    perform retry_rows(v_endpoint, array[v_row]);
+    return read_todo(v_endpoint.id, null, p_id);
+end $$;
+
+comment on function switchboard.retry is
+'Makes a failed todo pending now, with all of its attempts available again, and returns it. Its history is kept.
+Errors: not_found, conflict (not failed, a live todo has its idempotency key, or the endpoint is not active). SPEC-0003.';
+
+
+create or replace function switchboard.retry_failed(p_endpoint text, p_queue text) returns integer
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+as $$
+declare
+    v_endpoint endpoints := find_endpoint(p_endpoint, 'retry');
+    v_rows     tid[];
+begin
+    perform check_active(v_endpoint), check_queue(v_endpoint, p_queue);
+    v_rows := array(
+        with dead_letters as (
+            select t.ctid as row_id, t.id, t.idempotency_key as key from todos t
+            where t.endpoint_id = v_endpoint.id and t.status = 'dead_letter' and t.finished_at is not null
+              and t.queue = p_queue and not exists (select from live_todo(t.endpoint_id, t.idempotency_key))
+            for no key update skip locked)
+        select d.row_id
+        from (select *, row_number() over (partition by key order by id desc) as rank from dead_letters) d
+        where d.key is null or d.rank = 1
+        order by d.id);
+    perform retry_rows(v_endpoint, v_rows);
+    return cardinality(v_rows);
+end $$;
+
+comment on function switchboard.retry_failed is
+'Retries all dead letters of a queue and returns how many. It skips those whose idempotency key is used by a live todo
+or by a newer dead letter. Errors: invalid_argument, forbidden (queue), not_found, conflict.';
+
+
+create or replace function switchboard_private.retry_rows(p_endpoint endpoints, p_rows tid[]) returns void
+language plpgsql
+as $$
+begin
+    perform make_pending(p_endpoint, p_rows, p_reset_attempts => true);
+exception when unique_violation then
+    perform raise_error('conflict', 'a live todo has the same idempotency key; retry after it has ended');
+end $$;
+
+
+-- Puts back up to p_limit todos of each status whose time has come, and returns how many. Maintenance calls it for all
+-- todos. A claim calls it for a few of its own queues, so that nothing has to wait for maintenance.
+create or replace function switchboard_private.release_due(
+    p_endpoint endpoints, p_statuses todo_status[], p_limit integer, p_queues text[] default null,
+    p_from timestamptz default '-infinity')
+returns integer
+language plpgsql
+as $$
+declare
+    v_now  timestamptz := switchboard_private.now();
+    v_rows tid[]       := array(
+        select due.ctid from unnest(p_statuses) s, lateral (
+            select t.ctid from todos t
+            where t.endpoint_id = p_endpoint.id and t.status = s and t.due_at between p_from and v_now
+              and (t.queue = any (p_queues)) is not false
+            order by t.due_at limit p_limit
+            for no key update skip locked) due);
+begin
+    if cardinality(v_rows) > 0 then
+        perform requeue_due(p_endpoint, v_rows);
+    end if;
+    return cardinality(v_rows);
+end $$;
+
+
+-- Makes locked todos pending and sends their notifications. A todo keeps its old position unless the queue has moved
+-- past it. In that case it goes to the head of the queue, because its old position may be below the scan hint.
+create or replace function switchboard_private.make_pending(
+    p_endpoint endpoints, p_rows tid[], p_reset_attempts boolean default false, p_reason text default 'requeued')
+returns void
+language plpgsql
+as $$
+declare
+    v_now   timestamptz := switchboard_private.now();
+    v_hints scan_hints  := newest_hints(p_endpoint.id);
+    v_queue text;
+    v_head  timestamptz;
+    v_ids   uuid[];
+begin
+    for v_queue in select distinct t.queue from todos t where t.ctid = any (p_rows) loop
+        v_head := greatest(pending_from(v_hints, v_queue), coalesce(
+            (select p.queued_at - interval '1 microsecond'
+             from pending_todos(p_endpoint.id, v_queue, '', pending_from(v_hints, v_queue)) p limit 1),
+            v_now - cardinality(p_rows) * interval '1 microsecond'));
+
+        with moved as (
+            update todos t
+            set status = 'pending', pending_since = v_now,
+                queued_at = case when t.assignee <> '' then t.queued_at  -- assigned todos have no scan hint
+                                 else greatest(t.queued_at, v_head + (r.position - 1) * interval '1 microsecond') end,
+                attempt = case when p_reset_attempts then 0 else t.attempt end,
+                releases = case when p_reset_attempts then 0 else t.releases end,
+                claimed_at = null, due_at = null, finished_at = null, owner = null, lease_token = null,
+                progress = null, result = null
+            from unnest(p_rows) with ordinality r (row_id, position)
+            where t.ctid = r.row_id and t.queue = v_queue
+            returning t.id)
+        select array_agg(id) into v_ids from moved;
+        perform notify_ready(p_endpoint, v_queue, v_ids, p_reason);
+    end loop;
+end $$;
+
+
+create or replace function switchboard_private.make_dead_letters(p_rows tid[], p_error text) returns void
+language plpgsql
+as $$
+begin
+    update todos t
+    set status = 'dead_letter', due_at = null, finished_at = switchboard_private.now(),
+        result = jsonb_build_object('error', p_error)
+    where t.ctid = any (p_rows);
+end $$;

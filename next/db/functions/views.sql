@@ -1,0 +1,98 @@
+-- Views for people in psql. A bound login sees the granted queues of its endpoint; the other roles see everything.
+
+create or replace view switchboard_private.visible_endpoints as
+select e.id, e.slug, e.queues, e.operations, reader.sees_all
+from endpoints e,
+     (select pg_has_role(session_user, 'switchboard_app', 'member')
+          or pg_has_role(session_user, 'switchboard_readonly', 'member')) reader (sees_all)
+where reader.sees_all
+   or (e.id = (select b.endpoint_id from bound_logins b where b.login = session_user)
+       and e.active_until > (select switchboard_private.now()));
+
+
+create or replace view switchboard.todos with (security_barrier) as
+select t.id, e.slug as endpoint, t.queue, (as_todo(t)).state, t.status::text, t.title, t.attempt, t.max_attempts,
+       t.owner, (as_todo(t)).assignee, t.kind, t.source, t.trust_mode, t.idempotency_key, t.created_at,
+       (as_todo(t)).available_at, t.claimed_at, (as_todo(t)).lease_expires_at, (as_todo(t)).next_retry_at,
+       t.finished_at,
+       (select max(r.last_rung_at) from doorbell_rings r
+        where r.endpoint_id = t.endpoint_id and r.todo_id = t.id) as last_rung_at,
+       t.progress, t.result, t.payload, t.event_id, t.endpoint_id
+from visible_endpoints e join todos t on t.endpoint_id = e.id
+where e.sees_all or (t.queue = any (e.queues) and 'list_todos' = any (e.operations));
+
+comment on view switchboard.todos is
+'One row per todo. state: pending, claimed, done or failed. status is more precise: it shows scheduled for a pending
+todo with a start time, and retrying or dead_letter for a failed one.';
+
+
+create or replace view switchboard.attempts with (security_barrier) as
+select a.todo_id, t.endpoint, t.queue, a.number, a.owner, a.claimed_at, a.ended_at, a.outcome, a.progress, a.result,
+       a.endpoint_id
+from all_attempts a join switchboard.todos t on t.endpoint_id = a.endpoint_id and t.id = a.todo_id;
+
+comment on view switchboard.attempts is
+'One row per ended attempt. outcome: done, failed, released, expired, overridden (by an operator) or revoked.';
+
+
+create or replace view switchboard.queues with (security_barrier) as
+select e.slug as endpoint, q.*, coalesce(b.status, 'open') as budget_status, b.next_eligible_at, b.pause_reason,
+       e.id as endpoint_id
+from visible_endpoints e
+cross join lateral (
+    select t.queue,
+           count(*) filter (where t.status = 'pending') as pending,
+           count(*) filter (where t.status = 'scheduled') as scheduled,
+           count(*) filter (where t.status = 'claimed') as claimed,
+           count(*) filter (where t.status = 'retrying') as retrying,
+           count(*) filter (where t.status = 'dead_letter') as dead_letters,
+           min(t.pending_since) filter (where t.status = 'pending') as oldest_pending_at
+    from (select queue, status, pending_since from todos
+          where endpoint_id = e.id  -- each alternative matches one partial index
+            and (status = 'pending' or due_at is not null or (status = 'dead_letter' and finished_at is not null))
+          union all
+          select unnest(e.queues), null, null) t
+    group by t.queue) q
+left join switchboard.admission_status(e.slug) b on b.queue = q.queue
+where e.sees_all or q.queue = any (e.queues);
+
+comment on view switchboard.queues is
+'One row per queue, with its current numbers of todos and the status of its budget. For done todos, see totals.';
+
+
+create or replace view switchboard.events with (security_barrier) as
+select v.id, e.slug as endpoint, v.queue, v.received_at, v.source_type, v.event_type, v.delivery_id, v.webhook_id,
+       v.todo_id, v.headers, v.body, v.endpoint_id
+from visible_endpoints e join events v on v.endpoint_id = e.id
+where e.sees_all or ('read_event' = any (e.operations)
+    and (select t.queue from todos t where t.endpoint_id = e.id and t.id = v.todo_id) = any (e.queues));
+
+comment on view switchboard.events is 'One row per stored delivery of an incoming webhook and target endpoint.';
+
+
+create or replace view switchboard.statistics with (security_barrier) as
+select e.slug as endpoint, s.queue, s.minute, s.created, s.claimed, s.completed, s.failed, s.expired, s.refused,
+       s.seconds_waited, s.seconds_worked, s.endpoint_id
+from visible_endpoints e join queue_statistics s on s.endpoint_id = e.id
+where e.sees_all or s.queue = any (e.queues);
+
+comment on view switchboard.statistics is
+'What happened in each queue and minute of the last 35 days, up to a minute late. refused counts calls of claim_next
+that got nothing because of a budget. The seconds are sums over all claims and ended attempts.';
+
+
+create or replace view switchboard.totals with (security_barrier) as
+select e.slug as endpoint, t.queue, t.counter, t.total, t.last_at, t.endpoint_id
+from visible_endpoints e join queue_totals t on t.endpoint_id = e.id
+where e.sees_all or t.queue = any (e.queues);
+
+comment on view switchboard.totals is
+'Counters per queue that never fall, up to a minute late: created, claimed, completed, failed, released, expired,
+revoked, charged (to a budget) and refused:<reason>.';
+
+
+create or replace view switchboard.operations as
+select o.name, o.access, o.description, o.command, o.http_method, o.http_path, o.input_schema from operations o;
+
+comment on view switchboard.operations is
+'The operations of call and run. access: default or by_name (can be granted to an endpoint), operator or administrator.';

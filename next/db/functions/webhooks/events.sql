@@ -1,0 +1,83 @@
+-- Events are the stored deliveries. They can be listed, read in pieces and replayed.
+
+create or replace function switchboard_private.op_list_events(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('events', array(
+        select event_json(page.event) from unnest(p_request.endpoint_ids) endpoint, lateral (
+            select e.id, e as event from events e where e.endpoint_id = endpoint and e.id < page_start(p_request)
+            order by e.id desc limit page_size(p_request)) page
+        order by page.id desc limit page_size(p_request)))
+$$;
+
+
+create or replace function switchboard_private.op_list_refused_deliveries(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('refused_deliveries', array(
+        select to_jsonb(r) from refused_deliveries r
+        where r.endpoint_id = any (p_request.endpoint_ids) and r.id < page_start(p_request)
+        order by r.id desc limit page_size(p_request)))
+$$;
+
+
+create or replace function switchboard_private.op_read_event(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_event events;
+    v_text  text;
+begin
+    -- An agent may read an event only if it may read the event's todo.
+    select e.* into v_event from event_by_id((p_request.endpoint).id, p_request.id) e
+    where visible_queues(p_request) is null
+       or (select t.queue from todos t where t.endpoint_id = e.endpoint_id and t.id = e.todo_id)
+          = any (visible_queues(p_request));
+    if not found then
+        perform raise_not_found('event');
+    end if;
+    v_text := parse_utf8(v_event.body);
+    return jsonb_build_object('event', event_json(v_event) || bounded_field('headers', v_event.headers, 4000),
+                              'encoding', case when v_text is null then 'base64' else 'utf-8' end)
+        || text_piece(coalesce(v_text, replace(encode(v_event.body, 'base64'), E'\n', '')), p_request);
+end $$;
+
+
+create or replace function switchboard_private.op_replay_event(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_event events;
+    v_todo  switchboard.created_todo;
+begin
+    select * into v_event from events e
+    where e.endpoint_id = (p_request.endpoint).id and e.id = p_request.id for update;
+    if not found then
+        perform raise_not_found('event');
+    end if;
+    v_todo := add_todo(p_request.endpoint, todo_from_event(p_request.endpoint, v_event, parse_body(v_event)));
+    if v_todo.created then
+        update events e set todo_id = v_todo.id where e.endpoint_id = v_event.endpoint_id and e.id = v_event.id;
+    end if;
+    perform write_audit(p_request, v_event.id::text);
+    return todo_answer(read_todo(v_event.endpoint_id, null, v_todo.id)) || jsonb_build_object('created', v_todo.created);
+end $$;
+
+
+-- BETWEEN and ORDER BY keep the planner on the primary key. On an empty table, events_delivery looks just as cheap.
+create or replace function switchboard_private.event_by_id(p_endpoint_id uuid, p_id uuid) returns setof events
+language sql stable
+as $$
+    select * from events e where e.endpoint_id = p_endpoint_id and e.id between p_id and p_id order by e.id limit 1
+$$;
+
+
+create or replace function switchboard_private.event_json(p_event events) returns jsonb
+language sql stable
+as $$
+    select jsonb_build_object(
+        'id', p_event.id, 'endpoint_id', p_event.endpoint_id, 'webhook_id', p_event.webhook_id,
+        'todo_id', p_event.todo_id, 'queue', p_event.queue, 'source_type', p_event.source_type,
+        'delivery_id', p_event.delivery_id, 'event_type', p_event.event_type, 'received_at', p_event.received_at,
+        'bytes', octet_length(p_event.body))
+$$;

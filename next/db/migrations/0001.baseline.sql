@@ -1,0 +1,391 @@
+-- The tables and types of Switchboard 1.0. Functions, views and grants are in db/functions.
+--
+-- Endpoints are never deleted, so the tables that are written for every todo have no foreign key to them: checking one
+-- locks the endpoint's row on each insert. Text that decides identity uses the collation "C".
+do $migration$
+begin
+-- yoyo commits a migration before it records it, so this file runs again after a crash between the two.
+if to_regclass('switchboard_private.todos') is not null then
+    return;
+end if;
+set local search_path = switchboard_private;
+
+comment on schema switchboard is 'A durable work queue for AI agents: the functions and views that callers use.';
+comment on schema switchboard_private is 'The tables and helpers of Switchboard. Not an interface.';
+
+
+-- Access
+
+create table humans (
+    id         uuid primary key default gen_random_uuid(),
+    name       text collate "C" not null unique,
+    created_at timestamptz not null
+);
+
+create table endpoints (
+    id               uuid primary key default gen_random_uuid(),
+    human_id         uuid not null references humans,
+    slug             text collate "C" not null unique,
+    queues           text[] collate "C" not null,
+    operations       text[] not null,
+    lease_seconds    integer not null default 300,
+    retention_days   integer not null default 30,
+    retention_rows   integer not null default 500000,     -- 0: no limit
+    max_webhooks     integer not null default 10,
+    channels         boolean not null default false,
+    created_at       timestamptz not null,
+    expires_at       timestamptz,
+    revoked_at       timestamptz,
+    active_until     timestamptz not null generated always as (
+        case when revoked_at is null then coalesce(expires_at, 'infinity') else '-infinity' end) stored,
+    -- Copied from other tables by refresh_endpoint(), to save creates and claims a query each.
+    assignees        text[] collate "C" not null default '{}',
+    limited_queues   text[] collate "C" not null default '{}',  -- those with a budget or a pause
+    has_notify_hooks boolean not null default false
+);
+create index endpoints_human on endpoints (human_id);
+
+-- The credential of an endpoint (sbk_), or the token of an operator (sbo_, without an endpoint).
+create table credentials (
+    id          uuid primary key default gen_random_uuid(),
+    digest      bytea not null unique,
+    human_id    uuid not null references humans,
+    endpoint_id uuid unique references endpoints,
+    name        text,
+    created_at  timestamptz not null
+);
+
+create table bound_logins (
+    login       name primary key,
+    endpoint_id uuid not null references endpoints
+);
+
+create table audit_log (
+    endpoint_id uuid not null references endpoints,
+    id          uuid not null,
+    created_at  timestamptz not null,
+    actor       text not null,                            -- agent:<slug>, operator:<name> or administrator:<login>
+    operation   text not null,
+    subject     text,                                     -- a queue or an id
+    before      jsonb,
+    after       jsonb,
+    primary key (endpoint_id, id)
+);
+
+
+-- Todos
+
+-- Callers see four states: scheduled counts as pending; retrying and dead_letter count as failed.
+create type todo_status as enum ('pending', 'scheduled', 'claimed', 'retrying', 'dead_letter', 'done');
+
+create table todos (
+    endpoint_id     uuid not null,
+    id              uuid not null,                        -- version 7, so that id order is creation order
+    created_at      timestamptz not null,
+    pending_since   timestamptz not null,                 -- when it last became pending
+    queued_at       timestamptz not null,                 -- its position in the queue
+    status          todo_status not null,
+    attempt         integer not null,                     -- attempts spent; release and retry lower it
+    max_attempts    integer not null,
+    claims          integer not null,                     -- never lowered; numbers the attempts in the history
+    counted_claims  integer not null,                     -- see maintenance/statistics.sql
+    releases        integer not null,
+    queue           text collate "C" not null,
+    assignee        text collate "C" not null,            -- '': anybody
+    claimed_at      timestamptz,
+    due_at          timestamptz,                          -- claimed: the lease expires; scheduled, retrying: it starts
+    finished_at     timestamptz,                          -- set for done and dead_letter
+    owner           text collate "C",
+    lease_token     text collate "C",
+    idempotency_key text collate "C",
+    trust_mode      text not null,
+    event_id        uuid,
+    kind            text,
+    source          text,
+    title           text not null,
+    progress        text,
+    payload         jsonb not null,
+    result          jsonb,
+    primary key (endpoint_id, id) with (fillfactor = 30)  -- a claim and a completion each add an entry
+) with (
+    fillfactor = 85,
+    toast_tuple_target = 256,                             -- in rows over 2 kB, updates do not copy the payload
+    autovacuum_vacuum_scale_factor = 0.05
+);
+alter table todos alter endpoint_id set (n_distinct = 1); -- plan for the largest endpoint, not for the average one
+
+create index todos_pending on todos (endpoint_id, assignee, queue, queued_at) where status = 'pending';
+create index todos_due on todos (endpoint_id, status, due_at) where due_at is not null;
+create index todos_finished on todos (endpoint_id, status, id) where finished_at is not null;
+create unique index todos_live_key on todos (endpoint_id, idempotency_key)
+    where idempotency_key is not null and finished_at is null;
+
+-- Ended attempts. The attempt that completed a todo stays in the todo's row; all_attempts shows both kinds.
+create table attempts (
+    endpoint_id   uuid not null,
+    todo_id       uuid not null,
+    number        integer not null,
+    attempt       integer not null,
+    owner         text collate "C" not null,
+    lease_token   text collate "C",
+    claimed_at    timestamptz not null,
+    ended_at      timestamptz not null,
+    next_retry_at timestamptz,
+    outcome       text not null check (outcome in ('failed', 'released', 'expired', 'overridden', 'revoked')),
+    progress      text,
+    result        jsonb,
+    primary key (endpoint_id, todo_id, number)
+);
+
+-- See todos/scan_hints.sql.
+create table scan_hints (
+    endpoint_id  uuid not null,
+    set_at       timestamptz not null,
+    due_from     timestamptz not null,                    -- where to start in todos_due
+    pending_from jsonb not null                           -- {queue: where to start in todos_pending}
+);
+create index scan_hints_newest on scan_hints (endpoint_id, set_at);
+
+
+-- Budgets
+
+create table admission_policies (
+    endpoint_id  uuid not null references endpoints,
+    queue        text collate "C" not null,
+    policy       jsonb,                                   -- null: the queue is only paused
+    paused_until timestamptz,                             -- infinity: until it is resumed
+    pause_reason text,
+    primary key (endpoint_id, queue)
+);
+
+-- Claims lock this row instead of the policy, so that they never block a change of the policy.
+create table admission_locks (
+    endpoint_id uuid not null references endpoints,
+    queue       text collate "C" not null,
+    primary key (endpoint_id, queue)
+);
+
+create table admission_windows (
+    endpoint_id  uuid not null,
+    queue        text collate "C" not null,
+    window_start timestamptz not null,
+    used         integer not null,
+    primary key (endpoint_id, queue, window_start)
+);
+
+-- Queues that need a notification once their budget has room again. Not unique, so that an insert never waits.
+create table deferred_queues (
+    endpoint_id uuid not null,
+    queue       text collate "C" not null
+);
+create index deferred_queues_queue on deferred_queues (endpoint_id, queue);
+
+
+-- Notifications
+
+create table notify_hooks (
+    endpoint_id      uuid not null references endpoints,
+    id               uuid not null default gen_random_uuid(),
+    url              text not null,
+    queues           text[] collate "C",                  -- null: all
+    encrypted_secret bytea not null,
+    previous_secret  bytea,
+    previous_until   timestamptz,                         -- the previous secret is used until then
+    created_at       timestamptz not null,
+    failing_since    timestamptz,
+    disabled_until   timestamptz,                         -- set while it is switched off: when it is tried again
+    primary key (endpoint_id, id)
+);
+
+create table outbox (
+    endpoint_id uuid not null,
+    id          uuid not null,
+    hook_id     uuid not null,
+    todo_id     uuid not null,
+    queue       text collate "C" not null,
+    reason      text not null check (reason in ('created', 'requeued', 'reopened', 'stalled')),
+    tries       integer not null default 0,
+    due_at      timestamptz,
+    outcome     text check (outcome in ('delivered', 'failed', 'skipped')),
+    error       text,
+    primary key (endpoint_id, id),
+    check ((due_at is null) = (outcome is not null))
+);
+create index outbox_due on outbox (endpoint_id, hook_id, queue, due_at) where due_at is not null;
+
+create table doorbell_rings (
+    endpoint_id  uuid not null,
+    todo_id      uuid not null,
+    claims       integer not null,                        -- a todo that comes back after a claim starts again
+    rings        integer not null,
+    last_rung_at timestamptz not null,
+    primary key (endpoint_id, todo_id, claims)
+);
+
+create table queue_stall_nudges (
+    endpoint_id    uuid not null,
+    queue          text collate "C" not null,
+    nudges         integer not null,
+    last_nudged_at timestamptz not null,
+    primary key (endpoint_id, queue)
+);
+
+
+-- Incoming webhooks
+
+create table webhooks (
+    endpoint_id      uuid not null references endpoints,
+    id               uuid not null default gen_random_uuid(),
+    source_type      text not null,
+    queue            text collate "C" not null,
+    routes           uuid[] not null default '{}',        -- other endpoints that get each delivery
+    quarantine       boolean not null default false,
+    dedupe_hours     integer not null,
+    token_digest     bytea not null unique,
+    encrypted_secret bytea,
+    previous_digest  bytea unique,
+    previous_secret  bytea,
+    previous_until   timestamptz,                         -- the previous token or secret works until then
+    created_at       timestamptz not null,
+    primary key (endpoint_id, id)
+);
+
+-- One row per accepted delivery and target endpoint. Events are kept when their webhook is deleted.
+create table events (
+    endpoint_id uuid not null,
+    id          uuid not null,
+    webhook_id  uuid not null,
+    todo_id     uuid not null,                            -- the newest todo that was made from it
+    received_at timestamptz not null,
+    source_type text not null,
+    queue       text collate "C" not null,
+    delivery_id text collate "C" not null,
+    event_type  text,
+    headers     jsonb not null,
+    body        bytea not null,
+    document    text,                                     -- the JSON inside a form-encoded body
+    primary key (endpoint_id, id)
+);
+create index events_delivery on events (endpoint_id, webhook_id, delivery_id, received_at);
+
+create table refused_deliveries (
+    endpoint_id uuid not null,
+    id          uuid not null,
+    webhook_id  uuid not null,
+    received_at timestamptz not null,
+    reason      text not null,
+    primary key (endpoint_id, id)
+);
+
+
+-- Maintenance
+
+create table maintenance_jobs (
+    name             text collate "C" primary key,
+    last_run_at      timestamptz,
+    has_more         boolean not null default false,      -- the last run stopped before it was finished
+    last_endpoint_id uuid                                 -- where it stopped
+);
+
+-- What has happened since aggregate_statistics last ran. It has no index, so that inserts are cheap.
+create table activity (
+    endpoint_id uuid,
+    happened_at timestamptz,
+    amount      integer,
+    queue       text collate "C",
+    counter     text collate "C",
+    claimed_at  timestamptz,                              -- set if the row is about an attempt
+    waited_from timestamptz                               -- set if that attempt's claim has not been counted yet
+);
+
+create table queue_statistics (
+    endpoint_id    uuid not null,
+    minute         timestamptz not null,
+    queue          text collate "C" not null,
+    created        bigint not null,
+    claimed        bigint not null,
+    completed      bigint not null,
+    failed         bigint not null,
+    expired        bigint not null,
+    refused        bigint not null,
+    seconds_waited double precision not null,
+    seconds_worked double precision not null,
+    primary key (endpoint_id, minute, queue)
+);
+
+create table queue_totals (
+    endpoint_id uuid not null,
+    queue       text collate "C" not null,
+    counter     text collate "C" not null,
+    total       bigint not null,
+    last_at     timestamptz not null,
+    primary key (endpoint_id, queue, counter)
+);
+
+
+-- The register. api/operations.sql fills it and explains the columns.
+
+create table operations (
+    name         text collate "C" primary key,
+    access       text not null check (access in ('default', 'by_name', 'operator', 'administrator')),
+    target       text check (target in ('endpoint', 'endpoints', 'todo', 'webhook', 'hook', 'event')),
+    http_method  text collate "C",
+    http_path    text collate "C",
+    command      text collate "C" not null unique,
+    description  text not null,
+    input_schema jsonb not null,
+    agent_schema jsonb,
+    unique (http_method, http_path)
+);
+
+create type caller as (
+    role     text,                                        -- agent, operator or administrator
+    name     text,                                        -- the endpoint's slug, the person's name or the login
+    human_id uuid
+);
+
+-- What the function of an operation is given.
+create type request as (
+    operation        text,
+    caller           caller,
+    endpoint         endpoints,                           -- the endpoint that it acts on
+    endpoint_ids     uuid[],                              -- for lists: the endpoints to include
+    id               uuid,                                -- the argument "id"
+    arguments        jsonb,
+    encrypted_secret bytea
+);
+
+
+-- Results of public functions
+
+create type switchboard.todo as (
+    id uuid, lease_token text collate "C", lease_expires_at timestamptz, endpoint_id uuid, queue text collate "C",
+    state text, title text, attempt integer, max_attempts integer, owner text collate "C", assignee text collate "C",
+    kind text, source text, trust_mode text, idempotency_key text collate "C", event_id uuid, created_at timestamptz,
+    available_at timestamptz, claimed_at timestamptz, next_retry_at timestamptz, finished_at timestamptz,
+    progress text, result jsonb, payload jsonb
+);
+comment on type switchboard.todo is 'A todo. Only a claim returns the lease_token.';
+
+create type switchboard.created_todo as (
+    id uuid, lease_token text collate "C", lease_expires_at timestamptz, endpoint_id uuid, queue text collate "C",
+    state text, title text, attempt integer, max_attempts integer, owner text collate "C", assignee text collate "C",
+    kind text, source text, trust_mode text, idempotency_key text collate "C", event_id uuid, created_at timestamptz,
+    available_at timestamptz, claimed_at timestamptz, next_retry_at timestamptz, finished_at timestamptz,
+    progress text, result jsonb, payload jsonb, created boolean
+);
+comment on type switchboard.created_todo is 'A todo, and whether this call created it.';
+
+create type switchboard.attempt as (
+    number integer, owner text, claimed_at timestamptz, ended_at timestamptz, outcome text, progress text, result jsonb
+);
+comment on type switchboard.attempt is 'An ended attempt.';
+
+create type switchboard.admission as (
+    queue text, status text, claims_allowed integer, next_eligible_at timestamptz, exact boolean, pause_reason text,
+    max_in_flight integer, in_flight integer, max_claims_per_window integer, used integer, remaining integer,
+    window_started_at timestamptz, window_resets_at timestamptz, policy jsonb
+);
+comment on type switchboard.admission is 'The budget of a queue and what is left of it. See admission_status.';
+
+end $migration$;

@@ -1,0 +1,69 @@
+-- People, endpoints, credentials and operator tokens.
+call set_up();
+
+select expect(query, 'select ' || query, outcome) from (values
+    ($$ name from create_human('Zoë Li') $$,                         'Zoë Li'),
+    ($$ create_human('ada') $$,                                      'conflict'),
+    ($$ create_human('a/b') $$,                                      'invalid_argument: name'),
+    ($$ vend_endpoint('nobody', 'x', '{q}') $$,                      'not_found'),
+    ($$ vend_endpoint('bob', 'agent', '{q}') $$,                     'conflict'),
+    ($$ vend_endpoint('ada', 'a b', '{q}') $$,                       'invalid_argument: slug'),
+    ($$ vend_endpoint('ada', gen_random_uuid()::text, '{q}') $$,     'invalid_argument: slug'),
+    ($$ vend_endpoint('ada', 'x', '{}') $$,                          'invalid_argument: queues'),
+    ($$ vend_endpoint('ada', 'x', '{quarantine}') $$,                'invalid_argument: queues'),
+    ($$ vend_endpoint('ada', 'x', array[repeat('q', 64)]) $$,        'invalid_argument: queue'),
+    ($$ vend_endpoint('ada', 'x', '{q}', '{vend_endpoint}') $$,      'invalid_argument: operations'),
+    ($$ update_endpoint('agent', p_expires_at => clock()) $$,        'invalid_argument: expires_at'),
+    ($$ update_endpoint('agent', array(select generate_series(1, 33)::text)) $$, 'invalid_argument: queues')
+) cases (query, outcome);
+select expect_json('people are listed', run('list_humans'), '{"humans": [{"name": "ada"}, {"name": "bob"}]}');
+
+select * from vend_endpoint('ada', 'new', '{inbox,reviews}', '{claim,create_webhook}', true) \gset
+select matches(:'credential'::text, '^sbk_[A-Za-z0-9_-]{40,}$', 'the form of a credential');
+select is(authenticate(:'credential', 'new'), jsonb_build_object('endpoint_id', :'endpoint_id') ||
+    '{"slug": "new", "queues": ["inbox", "reviews"], "channels": true, "needs_secret": ["create_webhook"]}',
+    'a credential identifies its endpoint');
+select create_endpoint('ada');
+select is(authenticate(credential, 'ada'), null, name || ' cannot sign in to another endpoint') from callers;
+set local bytea_output = escape;
+select doesnt_match(string_agg(outcome_of(format('table switchboard_private.%I', tablename)), ''), :'credential',
+    'no table contains it') from pg_tables where schemaname = 'switchboard_private';
+select rotate_credential(:'endpoint_id') as rotated \gset
+select is(authenticate(:'credential', 'new'), null, 'a rotated credential stops working');
+select isnt(authenticate(:'rotated', 'new'), null, 'the new one works');
+
+select add_todos('review', 'reviews', 'new'), update_endpoint('new', '{inbox}');
+select expect_json('an update keeps the other settings', ask('ada', 'get_endpoint', '{"endpoint": "new"}'),
+    '{"endpoint": {"channels": true, "operations": ["create_webhook"], "retention_rows": 500000}}');
+select is_empty($$ select claim_next('new', 'w') $$, 'a queue that left the grant is not claimed');
+
+-- Expiry and revocation
+select add_todos('a'), update_endpoint('agent', p_expires_at => clock() + '1 hour'), advance_clock('1 hour');
+select expect_error('an expired endpoint cannot call', ask('agent', 'list_todos'), 'unauthenticated');
+select is_empty($$ select claim_next('agent', 'w') $$, 'or claim');
+select expect('or get a credential that would not work', $$ select rotate_credential('agent') $$, 'conflict');
+select is(retire_endpoints(), 1, 'maintenance ends its todos');
+select update_endpoint('agent', p_expires_at => 'infinity'), retry('agent', id_of('a'));
+select expect_json('the expiry can be removed', ask('agent', 'claim_next'), '{"todo": {"title": "a"}}');
+
+select count(create_todo('agent', 'inbox', 'x')) from generate_series(1, 1004);
+select revoke_endpoint('agent');
+select expect_error('a revoked endpoint cannot call', ask('agent', 'list_todos'), 'unauthenticated');
+select is_empty($$ select claim_next('agent', 'w') $$, 'or claim what is left');
+select is(retire_endpoints(), 5, 'revoking ends 1,000 todos, and maintenance the rest');
+select expect('the running attempt is recorded', 'select outcome from attempts', 'revoked');
+select expect('revoking is final:' || query, 'select ' || query, 'conflict') from unnest(array[
+    $$ create_todo('agent', 'inbox', 'x') $$, $$ retry('agent', id_of('a')) $$, $$ retry_failed('agent', 'inbox') $$,
+    $$ rotate_credential('agent') $$, $$ update_endpoint('agent', p_expires_at => 'infinity') $$]) query;
+select expect_json('changes are in the audit log', ask('ada', 'list_audit'), '{"audit": [{"operation": "vend_endpoint"},
+    {"operation": "rotate_credential"}, {"operation": "update_endpoint"}, {"operation": "revoke_endpoint"}]}');
+
+-- Operator tokens
+select t->>'id' as id, t->>'token' as token from ask('bob', 'create_token', '{"name": "laptop"}') t \gset
+select matches(:'token'::text, '^sbo_[A-Za-z0-9_-]{40,}$', 'the form of a token');
+select expect_json('tokens are listed', call(:'token', 'list_tokens'), '{"tokens": [{"name": "laptop"}]}');
+select call(:'token', 'vend_endpoint', '{"slug": "mine", "queues": ["inbox"]}');
+select ask('bob', 'revoke_token', '{}', :'id');
+select expect_error('a revoked token stops working', call(:'token', 'list_tokens'), 'unauthenticated');
+select is(jsonb_path_query_array(ask('bob', 'list_endpoints'), '$.endpoints.slug'), '["mine", "other"]',
+    'operators own the endpoints that they create');

@@ -1,0 +1,42 @@
+-- Expired leases (SPEC-0003, "Lease-Expiry Requeue").
+call set_up();
+
+select add_todos('long a'), add_todos('b', 'inbox', 'other');
+select claim_next('agent', 'w', null, 86400), claim_next('agent', 'w'), claim_next('other', 'w');
+select advance_clock('299 seconds');
+select is(reap_expired(), 0, 'a running lease is left alone');
+select advance_clock('2 seconds');
+select is(requeue_due_retries(), 0, 'the job for retries does not end leases');
+select is(reap_expired(), 2, 'expired leases of all endpoints are ended');
+select expect('the attempt is spent and the lease is cleared',
+    $$ select state, attempt, owner, lease_expires_at from get_todo('agent', id_of('a')) $$, 'pending, 1, null, null');
+
+select lease_token as token from claim_next('agent', 'w') \gset
+select advance_clock('301 seconds'), add_todos('newer');
+select expect('a claim finds an expired lease without maintenance, before newer todos',
+    $$ select title, attempt from claim_next('agent', 'w') $$, 'a, 3');
+select expect(action || ' with the old token is refused, even under the same name',
+    format($$ select %s('agent', id_of('a'), 'w', p_lease_token => %L) $$, action, :'token'), 'conflict')
+from unnest('{heartbeat,complete,fail,release}'::text[]) action;
+select advance_clock('301 seconds');
+select is((claim('agent', id_of('a'), 'w')).attempt, 4, 'a claim by id finds an expired lease');
+select advance_clock('301 seconds'), claim('agent', id_of('a'), 'w'), advance_clock('301 seconds');
+select expect('there is no sixth attempt', $$ select title from claim_next('agent', 'w') $$, 'newer');
+select expect('the todo is a dead letter', $$ select status, attempt from todos where title = 'a' $$, 'dead_letter, 5');
+select expect('each expiry is in the history',
+    $$ select outcome, count(*) from todo_history('agent', id_of('a')) group by 1 $$, 'expired, 5');
+
+select add_todos('heartbeat complete fail release');
+select claim_next('agent', 'w', null, 1, 4);
+select advance_clock('1 minute');
+select expect(action || ' still works until the todo is put back',
+    format($$ select state from %1$s('agent', id_of(%1$L), 'w') $$, action), state)
+from (values ('heartbeat', 'claimed'), ('complete', 'done'), ('fail', 'failed'), ('release', 'pending'))
+    cases (action, state);
+select is(reap_expired(), 0, 'nothing is left to expire');
+
+select add_todos('1 2 3 4 5', 'reviews');
+select claim_next('agent', 'w', '{reviews}', seconds) from generate_series(1, 3) seconds;
+select advance_clock('5 seconds'), reap_expired();
+select expect('todos that come back together keep their order, and only the head of the queue may come between them',
+    $$ select title from claim_next('agent', 'w', '{reviews}', p_limit => 5) where title <> '4' $$, '1; 2; 3; 5');

@@ -1,0 +1,1 @@
+"""A durable work queue for AI agents, in PostgreSQL."""

@@ -1,0 +1,62 @@
+"""POST /mcp/{slug}: authenticate, then pass the request to the MCP SDK. There are no sessions."""
+
+import mcp_types as types
+from mcp.server.streamable_http_manager import StreamableHTTPSessionManager
+from mcp_types.version import HANDSHAKE_PROTOCOL_VERSIONS
+from pydantic import ValidationError
+from starlette.requests import Request
+from starlette.responses import JSONResponse
+from starlette.types import Receive, Scope, Send
+
+from switchboard.agents.tools import create_mcp_server
+from switchboard.agents.waiting import WaitingClaims
+from switchboard.errors import ApiError
+from switchboard.operations import Caller, Operations
+from switchboard.server.limits import RateLimits, read_body
+
+MAX_BODY_BYTES = 1024 * 1024
+
+
+class McpTransport:
+    def __init__(self, operations: Operations, waiting: WaitingClaims, limits: RateLimits) -> None:
+        self._operations = operations
+        self._limits = limits
+        self.manager = StreamableHTTPSessionManager(
+            create_mcp_server(operations, waiting),
+            stateless=True,
+            json_response=True,
+            max_request_body_size=MAX_BODY_BYTES,
+        )
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        request = Request(scope, receive)
+        request.state.caller = caller = await self._authenticate(request)
+        self._limits.count_request(caller.endpoint_id)
+        revision = request.headers.get("mcp-protocol-version")
+        if caller.channels and revision is not None and revision not in HANDSHAKE_PROTOCOL_VERSIONS:
+            response = refuse_revision(revision, await read_body(request, MAX_BODY_BYTES))
+            await response(scope, receive, send)
+        else:
+            await self.manager.handle_request(scope, receive, send)
+
+    async def _authenticate(self, request: Request) -> Caller:
+        scheme, _, credential = request.headers.get("authorization", "").partition(" ")
+        slug = request.path_params["slug"]
+        if scheme.lower() == "bearer" and (caller := await self._operations.authenticate(credential.strip(), slug)):
+            return caller
+        self._limits.count_failure(request)
+        raise ApiError("unauthenticated", "Send this endpoint's credential as Authorization: Bearer <credential>.")
+
+
+def refuse_revision(revision: str, body: bytes) -> JSONResponse:
+    """Channels exist only before revision 2026-07-28. This answer makes a client fall back to an older revision."""
+    try:
+        request_id = types.JSONRPCRequest.model_validate_json(body).id
+    except ValidationError:
+        request_id = None
+    error = {
+        "code": types.UNSUPPORTED_PROTOCOL_VERSION,
+        "message": "Unsupported protocol version",
+        "data": {"supported": HANDSHAKE_PROTOCOL_VERSIONS, "requested": revision},
+    }
+    return JSONResponse({"jsonrpc": "2.0", "id": request_id, "error": error}, 400)

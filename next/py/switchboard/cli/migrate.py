@@ -1,0 +1,84 @@
+"""Install or upgrade the database: roles and schemas, tables and functions, then the pg_cron jobs."""
+
+import glob
+import logging
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlencode
+
+import psycopg
+from click import ClickException
+from psycopg import errors
+from psycopg.conninfo import conninfo_to_dict
+from yoyo import get_backend, read_migrations
+
+log = logging.getLogger(__name__)
+
+PACKAGE = Path(__file__).resolve().parents[1]
+DB = PACKAGE / "db" if (PACKAGE / "db").is_dir() else PACKAGE.parents[1] / "db"  # in a wheel, or in a checkout
+
+# While a migration waits for a lock, claims queue up behind it. So it gives up quickly and tries again.
+OWNER_OPTIONS = "-c role=switchboard_owner -c search_path=switchboard_migrations -c lock_timeout=200ms"
+ATTEMPTS = 60
+LOCK_ERRORS = (errors.LockNotAvailable, errors.DeadlockDetected)
+# Raised when two sessions create or alter the same role, schema or table at once.
+CATALOG_RACES = (errors.UniqueViolation, errors.DuplicateObject, errors.DuplicateTable, errors.InternalError_)
+
+# A table lock ends with its session, unlike yoyo's lock row. Unlike an advisory lock, workers cannot take it.
+CREATE_LOCK_TABLE = """
+    set local role switchboard_owner;
+    create table if not exists switchboard_migrations.migration_lock ();
+"""
+TAKE_LOCK = """
+    set local role switchboard_owner;
+    set local idle_in_transaction_session_timeout = 0;
+    lock table switchboard_migrations.migration_lock in exclusive mode;
+    reset role;
+"""
+
+
+def migrate(database_url: str) -> None:
+    """Bring the database up to date. Safe to repeat, to interrupt, and to run from several places at once."""
+    with psycopg.connect(database_url, autocommit=True, client_encoding="UTF8") as connection:
+        retry(lambda: connection.execute((DB / "bootstrap.sql").read_bytes()), CATALOG_RACES + LOCK_ERRORS)
+        retry(lambda: connection.execute(CREATE_LOCK_TABLE), CATALOG_RACES)
+        with connection.transaction():
+            connection.execute(TAKE_LOCK)
+            retry(lambda: apply_migrations(database_url), LOCK_ERRORS)
+            connection.execute((DB / "cron.sql").read_bytes())
+
+
+def apply_migrations(database_url: str) -> None:
+    """Apply and record new migrations, and replay the functions, all in one transaction."""
+    migrations = read_migrations(glob.escape(str(DB / "migrations")))
+    with connect_as_owner(database_url) as backend:
+        backend.break_lock()  # only a killed run can have left it
+        if set(backend.get_applied_migration_hashes()) - {migration.hash for migration in migrations}:
+            raise ClickException("The database was migrated by a newer version of Switchboard. Use that version.")
+        with backend.transaction():
+            for migration in backend.to_apply(migrations):
+                migration.process_steps(backend, "apply")
+                backend.execute("reset search_path")
+                backend.mark_one(migration, log=False)
+            for hook in migrations.post_apply:
+                hook.process_steps(backend, "apply")
+
+
+def connect_as_owner(database_url: str) -> Any:
+    parameters = conninfo_to_dict(database_url, client_encoding="UTF8")
+    parameters["options"] = f"{parameters.get('options', '')} {OWNER_OPTIONS} -c standard_conforming_strings=on"
+    return get_backend(f"postgresql+psycopg://?{urlencode(parameters)}")
+
+
+def retry(step: Callable[[], object], conflicts: tuple[type[psycopg.Error], ...]) -> None:
+    for attempt in range(ATTEMPTS - 1):
+        try:
+            step()
+            return
+        except conflicts:
+            if attempt == 0:
+                log.warning("Another transaction blocks the migration. Retrying for up to a minute.")
+            time.sleep(0.8)
+    step()

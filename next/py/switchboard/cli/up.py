@@ -1,0 +1,117 @@
+"""Run the server with an embedded PostgreSQL, a first endpoint and a GitHub webhook."""
+
+import os
+import threading
+from pathlib import Path
+from secrets import token_hex
+from typing import Self
+
+import click
+import psycopg
+from psycopg import sql
+from psycopg.types.json import Jsonb
+from pydantic import BaseModel, Field
+
+from switchboard.cli.migrate import migrate
+from switchboard.cli.serve import open_port
+from switchboard.cli.welcome import ConnectionDetails, format_welcome
+from switchboard.config import Settings
+from switchboard.crypto import Keyring, generate_key, generate_signing_secret
+from switchboard.embedded.files import lock_folder, open_private
+from switchboard.embedded.postgres import EmbeddedPostgres
+from switchboard.server.app import HttpServer
+
+HUMAN, ENDPOINT, QUEUE = "me", "agent", "github"
+SERVER_LOGIN = "switchboard_server"
+
+
+class Secrets(BaseModel):
+    """Kept in a file, so that every start prints the same configuration."""
+
+    superuser_password: str = Field(default_factory=lambda: token_hex(16))
+    server_password: str = Field(default_factory=lambda: token_hex(16))
+    encryption_key: str = Field(default_factory=generate_key)
+    credential: str = ""
+    webhook_path: str = ""
+
+    @classmethod
+    def load(cls, folder: Path) -> Self:
+        if not (folder / "secrets.json").exists():
+            cls().save(folder)
+        return cls.model_validate_json((folder / "secrets.json").read_bytes())
+
+    def save(self, folder: Path) -> None:
+        with open(folder / "secrets.new", "w", opener=open_private) as file:
+            print(self.model_dump_json(indent=2), file=file, flush=True)
+            os.fsync(file)
+        (folder / "secrets.new").replace(folder / "secrets.json")
+
+
+def up(settings: Settings, as_json: bool) -> None:
+    with lock_folder(settings.data_dir) as folder, open_port(settings) as listener:
+        secrets = Secrets.load(folder)
+        settings.encryption_keys = f"{settings.encryption_keys},{secrets.encryption_key}".lstrip(",")
+        postgres = EmbeddedPostgres(folder, secrets.superuser_password)
+        with postgres.run() as process:
+            admin_url = prepare_database(postgres, secrets)
+            create_first_endpoint(admin_url, settings, secrets, folder)
+            details = read_connection_details(admin_url, settings, secrets, folder)
+            settings.database_url = postgres.url(SERVER_LOGIN, secrets.server_password)
+            server = HttpServer(settings)
+
+            def stop_when_postgres_ends() -> None:
+                process.wait()
+                server.should_exit = True
+
+            threading.Thread(target=stop_when_postgres_ends, daemon=True).start()
+            click.echo(details.model_dump_json() if as_json else format_welcome(details))
+            server.run([listener])
+            if process.returncode is not None:
+                raise click.ClickException(f"PostgreSQL has stopped. See {postgres.log_file}, then start again.")
+
+
+def prepare_database(postgres: EmbeddedPostgres, secrets: Secrets) -> str:
+    """Create what is missing of the database and the server's login. Return the superuser's URL."""
+    admin_url = postgres.url("postgres", secrets.superuser_password)
+    with psycopg.connect(admin_url, dbname="postgres", autocommit=True) as connection:
+        if not connection.execute("select from pg_database where datname = 'switchboard'").rowcount:
+            connection.execute("create database switchboard")
+        migrate(admin_url)
+        if not connection.execute("select from pg_roles where rolname = %s", [SERVER_LOGIN]).rowcount:
+            create_login = sql.SQL("create role {} login password {} in role switchboard_app")
+            connection.execute(create_login.format(sql.Identifier(SERVER_LOGIN), secrets.server_password))
+    return admin_url
+
+
+def create_first_endpoint(admin_url: str, settings: Settings, secrets: Secrets, folder: Path) -> None:
+    with psycopg.connect(admin_url) as connection:
+        [(answer,)] = connection.execute("select switchboard.run('list_endpoints', '{}')")
+        if answer["endpoints"]:
+            return
+        connection.execute("select switchboard.create_human(%s)", [HUMAN])
+        [(secrets.credential,)] = connection.execute(
+            "select credential from switchboard.vend_endpoint(%s, %s, %s)", [HUMAN, ENDPOINT, [QUEUE]]
+        )
+        arguments = Jsonb({"endpoint": ENDPOINT, "queue": QUEUE, "source_type": "github"})
+        encrypted_secret = Keyring(settings.encryption_keys).encrypt(generate_signing_secret())
+        [(secrets.webhook_path,)] = connection.execute(
+            "select switchboard.run('create_webhook', %s, %s) ->> 'path'", [arguments, encrypted_secret]
+        )
+        secrets.save(folder)  # before the commit: the database cannot show these secrets again
+
+
+def read_connection_details(admin_url: str, settings: Settings, secrets: Secrets, folder: Path) -> ConnectionDetails:
+    """Leave out a credential or webhook that has been replaced or removed since the first start."""
+    with psycopg.connect(admin_url) as connection:
+        [(endpoint, encrypted_secret)] = connection.execute(
+            "select switchboard.authenticate(%s, %s), (select encrypted_secrets[1] from switchboard.find_webhook(%s))",
+            [secrets.credential, ENDPOINT, secrets.webhook_path.rpartition("/")[2]],
+        )
+    return ConnectionDetails(
+        mcp_url=f"{settings.base_url}/mcp/{ENDPOINT}",
+        credential=secrets.credential if endpoint else None,
+        webhook_url=settings.base_url + secrets.webhook_path,
+        signing_secret=encrypted_secret and Keyring(settings.encryption_keys).decrypt(encrypted_secret),
+        database_url=admin_url,
+        folder=folder,
+    )

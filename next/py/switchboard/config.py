@@ -1,0 +1,51 @@
+"""Settings, read from the environment variables SWITCHBOARD_*. docs/server.md describes each."""
+
+from pathlib import Path
+
+from psycopg import ProgrammingError
+from psycopg.conninfo import conninfo_to_dict
+from pydantic import Field, HttpUrl, field_validator
+from pydantic_settings import BaseSettings, SettingsConfigDict
+
+from switchboard.crypto import Keyring
+
+
+class Settings(BaseSettings):
+    model_config = SettingsConfigDict(env_prefix="SWITCHBOARD_", env_ignore_empty=True, validate_default=False)
+
+    database_url: str = Field(default="", repr=False)
+    encryption_keys: str = Field(default="", repr=False)
+    host: str = "127.0.0.1"
+    port: int = Field(default=8460, ge=0, le=65535)
+    public_url: HttpUrl | None = None
+    allowed_hosts: str = ""
+    trusted_proxies: str = ""
+    pool_size: int = Field(default=10, ge=1)
+    rate_limit: int = Field(default=200, ge=1)
+    data_dir: Path = Path(".switchboard")
+
+    @property
+    def base_url(self) -> str:
+        """The address that agents and senders use, without a trailing slash."""
+        if self.public_url:
+            return str(self.public_url).rstrip("/")
+        host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(self.host, self.host)
+        return f"http://[{host}]:{self.port}" if ":" in host else f"http://{host}:{self.port}"
+
+    @field_validator("database_url")
+    @classmethod
+    def check_database_url(cls, url: str) -> str:
+        try:
+            conninfo_to_dict(url)
+        except ProgrammingError:  # its message may quote the password
+            raise ValueError("expected postgresql://user:password@host/database") from None
+        return url
+
+    @field_validator("encryption_keys")
+    @classmethod
+    def check_encryption_keys(cls, keys: str) -> str:
+        try:
+            Keyring(keys)
+        except ValueError:
+            raise ValueError("expected keys made by `openssl rand -base64 32`, separated by commas") from None
+        return keys

@@ -1,0 +1,97 @@
+"""A connection pool that runs each statement in its own transaction and reports failures as ApiError."""
+
+import asyncio
+import json
+import logging
+import math
+from functools import partial
+from typing import Any
+
+import psycopg
+from psycopg import AsyncConnection
+from psycopg.abc import QueryNoTemplate
+from psycopg.conninfo import conninfo_to_dict
+from psycopg.types.json import set_json_loads
+from psycopg_pool import AsyncConnectionPool
+
+from switchboard.errors import CODE_BY_SQLSTATE, ApiError
+
+log = logging.getLogger(__name__)
+
+POOL_WAIT_SECONDS = 3
+CONNECTION_DEFAULTS = {
+    "application_name": "switchboard",
+    "connect_timeout": 5,
+    "keepalives_idle": 10,
+    "keepalives_interval": 5,
+    "keepalives_count": 3,
+}
+# PostgreSQL refuses \u0000 (22P05), and NaN or half a surrogate pair (22P02). psycopg refuses NUL without a SQLSTATE.
+UNSTORABLE = {"22P05", "22P02", None}
+
+
+class Database:
+    def __init__(self, url: str, pool_size: int, timeout_seconds: int = 10) -> None:
+        self._timeout_seconds = timeout_seconds
+        self._parameters: dict[str, Any] = {
+            **CONNECTION_DEFAULTS,
+            **conninfo_to_dict(url, client_encoding="UTF8"),
+            "autocommit": True,
+            "prepare_threshold": None,  # a prepared statement fails after a migration has changed its result type
+        }
+        self.pool = AsyncConnectionPool(
+            kwargs=self._parameters,
+            min_size=1,
+            max_size=pool_size,
+            timeout=POOL_WAIT_SECONDS,
+            reconnect_timeout=1,  # no long backoff: the next statement starts a new attempt
+            configure=self._configure,
+            check=self._check,
+            open=False,
+        )
+
+    async def rows(self, query: QueryNoTemplate, *parameters: object) -> list[tuple[Any, ...]]:
+        try:
+            # statement_timeout comes first. This timeout is for a server that has stopped responding.
+            async with asyncio.timeout(2 * self._timeout_seconds), self.pool.connection() as connection:
+                cursor = await connection.execute(query, parameters)
+                return await cursor.fetchall()
+        except (psycopg.Error, TimeoutError) as error:
+            raise to_api_error(error) from None
+
+    async def value(self, query: QueryNoTemplate, *parameters: object) -> Any:
+        return (await self.rows(query, *parameters))[0][0]
+
+    async def connect(self) -> AsyncConnection:
+        """Open a connection outside the pool."""
+        return await AsyncConnection.connect(**self._parameters)
+
+    async def _configure(self, connection: AsyncConnection) -> None:
+        set_json_loads(partial(json.loads, parse_int=parse_number, parse_float=parse_number), connection)
+        await connection.execute("set default_transaction_isolation = 'read committed'")
+        await connection.execute("select set_config('statement_timeout', %s, false)", [f"{self._timeout_seconds}s"])
+
+    async def _check(self, connection: AsyncConnection) -> None:
+        try:
+            await self.pool.check_connection(connection)
+        except psycopg.Error:
+            await self.pool.drain()  # after a restart of PostgreSQL, the other connections are broken too
+            raise
+
+
+def parse_number(text: str) -> int | float | str:
+    """jsonb stores numbers that are too large for most JSON parsers. Pass those on as strings."""
+    if math.isinf(float(text)):
+        return text
+    return float(text) if "." in text else int(text)
+
+
+def to_api_error(error: psycopg.Error | TimeoutError) -> ApiError:
+    if isinstance(error, psycopg.Error) and error.sqlstate in CODE_BY_SQLSTATE:
+        return ApiError(CODE_BY_SQLSTATE[error.sqlstate], error.diag.message_primary or "")
+    if isinstance(error, psycopg.DataError) and error.sqlstate in UNSTORABLE:
+        return ApiError("invalid_argument", "A value cannot be stored. Remove NUL characters and non-finite numbers.")
+    log.error("Database call failed: %s", type(error).__name__)
+    if isinstance(error, psycopg.OperationalError | psycopg.errors.ReadOnlySqlTransaction | TimeoutError):
+        return ApiError("unavailable", "The database is busy or unavailable. Try again in a few seconds.")
+    return ApiError("internal", "The request failed because of an internal error.")

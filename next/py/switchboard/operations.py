@@ -1,0 +1,75 @@
+"""Runs an operation of the register, and adds what the database cannot know: secrets and the server's address."""
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from psycopg.types.json import Jsonb
+
+from switchboard.crypto import Keyring, generate_signing_secret
+from switchboard.database import Database
+from switchboard.errors import ApiError
+
+Json = dict[str, Any]
+
+# A client may cut a long answer. What it needs to finish the todo comes first, what may be long comes last.
+KEY_ORDER = {"id": -3, "lease_token": -2, "lease_expires_at": -1, "result": 1, "previous": 2, "payload": 3}
+
+
+@dataclass(frozen=True)
+class Caller:
+    credential: str = field(repr=False)
+    endpoint_id: str
+    channels: bool
+    needs_secret: list[str]
+
+
+@dataclass(frozen=True)
+class Operations:
+    database: Database
+    keyring: Keyring
+    base_url: str
+
+    async def authenticate(self, credential: str, slug: str) -> Caller | None:
+        if "\0" in slug:
+            return None
+        endpoint = await self.database.value("select switchboard.authenticate(%s, %s)", credential, slug)
+        if endpoint is None:
+            return None
+        return Caller(credential, endpoint["endpoint_id"], endpoint["channels"], endpoint["needs_secret"])
+
+    async def list_tools(self, caller: Caller) -> list[Json]:
+        return list(await self.database.value("select switchboard.list_tools(%s)", caller.credential))
+
+    async def call(self, caller: Caller, operation: str, arguments: Json) -> Json:
+        """Return the operation's answer, or {"error": ...}."""
+        arguments = dict(arguments)
+        try:
+            secret = pop_signing_secret(arguments) if operation in caller.needs_secret else None
+            encrypted = self.keyring.encrypt(secret) if secret else None
+            answer = await self.database.value(
+                "select switchboard.call(%s, %s, %s, %s)", caller.credential, operation, Jsonb(arguments), encrypted
+            )
+        except ApiError as error:
+            return error.body()
+        if "signing_secret" in answer:
+            answer["signing_secret"] = secret
+        if "path" in answer:
+            answer["url"] = self.base_url + answer.pop("path")
+        return dict(order_keys(answer))
+
+
+def pop_signing_secret(arguments: Json) -> str:
+    secret = arguments.pop("signing_secret", None)
+    if secret in (None, "", []):
+        return generate_signing_secret()
+    if not isinstance(secret, str) or not 16 <= len(secret) <= 512 or not secret.isprintable():
+        raise ApiError("invalid_argument", "signing_secret must be a string of 16 to 512 printable characters.")
+    return secret
+
+
+def order_keys(value: Any) -> Any:
+    if isinstance(value, list):
+        return [order_keys(item) for item in value]
+    if isinstance(value, dict):
+        return {key: order_keys(value[key]) for key in sorted(value, key=lambda key: KEY_ORDER.get(key, 0))}
+    return value

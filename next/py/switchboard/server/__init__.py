@@ -1,0 +1,1 @@
+"""The HTTP application and its background tasks."""

@@ -1,0 +1,94 @@
+"""The routes, the background tasks, and the HTTP server that runs them."""
+
+import asyncio
+import logging
+import socket
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+import uvicorn
+from starlette.applications import Starlette
+from starlette.middleware import Middleware
+from starlette.requests import Request
+from starlette.responses import JSONResponse
+from starlette.routing import Route
+
+from switchboard.agents.transport import McpTransport
+from switchboard.agents.waiting import WaitingClaims
+from switchboard.config import Settings
+from switchboard.crypto import Keyring
+from switchboard.database import Database
+from switchboard.errors import ApiError
+from switchboard.operations import Operations
+from switchboard.server.limits import RateLimits
+from switchboard.server.maintenance import run_maintenance
+from switchboard.server.middleware import HostAndOriginCheck
+from switchboard.webhooks.incoming import IncomingWebhooks
+
+log = logging.getLogger(__name__)
+
+
+def create_app(settings: Settings, waiting: WaitingClaims) -> Starlette:
+    database = Database(settings.database_url, settings.pool_size)
+    keyring = Keyring(settings.encryption_keys)
+    limits = RateLimits(settings.rate_limit)
+    mcp = McpTransport(Operations(database, keyring, settings.base_url), waiting, limits)
+    webhooks = IncomingWebhooks(database, keyring, limits)
+
+    @asynccontextmanager
+    async def lifespan(_: Starlette) -> AsyncIterator[None]:
+        # Nothing is read from the database here, so the server may start before PostgreSQL does.
+        async with database.pool, mcp.manager.run(), asyncio.TaskGroup() as tasks:
+            listener = tasks.create_task(waiting.listen(database))
+            maintenance = tasks.create_task(run_maintenance(settings.database_url))
+            log.info("Serving %s", settings.base_url)
+            yield
+            await stop_task(listener)
+            await stop_task(maintenance)
+
+    return Starlette(
+        routes=[
+            Route("/mcp/{slug}", mcp, methods=["POST"]),
+            Route("/webhooks/w/{token}", webhooks.receive, methods=["POST"]),
+            Route("/healthz", report_health),
+        ],
+        middleware=[Middleware(HostAndOriginCheck, settings)],
+        exception_handlers={ApiError: report_error},
+        lifespan=lifespan,
+    )
+
+
+async def stop_task(task: asyncio.Task[None]) -> None:
+    """Cancel until the task ends. On Python 3.11, a cancellation is lost if it arrives with a pooled connection."""
+    while task.cancel():
+        await asyncio.wait([task], timeout=1)
+
+
+async def report_health(_: Request) -> JSONResponse:
+    return JSONResponse({"status": "ok"})
+
+
+async def report_error(_: Request, error: Exception) -> JSONResponse:
+    assert isinstance(error, ApiError)
+    return error.response()
+
+
+class HttpServer(uvicorn.Server):
+    def __init__(self, settings: Settings) -> None:
+        self._waiting = WaitingClaims()
+        config = uvicorn.Config(
+            create_app(settings, self._waiting),
+            lifespan="on",
+            ws="none",
+            log_config=None,
+            access_log=False,  # the path of an incoming webhook is a secret
+            server_header=False,
+            forwarded_allow_ips=settings.trusted_proxies,
+            timeout_keep_alive=75,  # longer than clients and proxies keep an idle connection
+            timeout_graceful_shutdown=10,
+        )
+        super().__init__(config)
+
+    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
+        self._waiting.cancel_all()
+        await super().shutdown(sockets)

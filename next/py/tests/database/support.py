@@ -1,0 +1,49 @@
+"""Database sessions for the tests in this folder. They work on the endpoint "agent"."""
+
+import time
+from collections.abc import Callable
+from typing import Any, Self
+
+import psycopg
+from psycopg.types.json import Jsonb
+
+JOBS = [
+    "aggregate_statistics",
+    "prune",
+    "reap_expired",
+    "refresh_scan_hints",
+    "reopen_admission",
+    "requeue_due_retries",
+    "retire_endpoints",
+    "sweep_stalled",
+]
+
+
+class Session(psycopg.Connection):
+    @classmethod
+    def open(cls, url: str) -> Self:
+        return cls.connect(url, autocommit=True, options="-c search_path=switchboard,tests")
+
+    def rows(self, query: str, *parameters: Any) -> list[tuple]:
+        return self.execute(query, parameters or None).fetchall()
+
+    def column(self, query: str, *parameters: Any) -> list:
+        return [value for (value,) in self.rows(query, *parameters)]
+
+    def value(self, query: str, *parameters: Any) -> Any:
+        (value,) = self.column(query, *parameters)
+        return value
+
+    def wait_until(self, query: str, *parameters: Any) -> None:
+        while not self.value(query, *parameters):  # The timeout of pytest ends the wait.
+            time.sleep(0.02)
+
+    def create_todos(self, count: int, queue: str = "inbox", **fields: Any) -> list:
+        todos = [{"queue": queue, "title": "Work", **fields}] * count
+        return self.column("select id from create_todos('agent', %s)", Jsonb(todos))
+
+    def set_budget(self, policy: dict, queue: str = "inbox") -> None:
+        self.rows("select set_admission_policy('agent', %s, %s)", queue, Jsonb(policy))
+
+
+Connect = Callable[[], Session]

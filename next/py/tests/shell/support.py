@@ -1,0 +1,158 @@
+"""Clients for the tests: an administrator in SQL, an agent that sends raw MCP requests, and webhook senders."""
+
+import base64
+import hmac
+import json
+import os
+import time
+from dataclasses import dataclass
+
+import httpx2
+import psycopg
+from psycopg.types.json import Jsonb
+
+REVISIONS = ["2025-03-26", "2025-06-18", "2025-11-25", "2026-07-28"]
+SIGNING_SENDERS = ["github", "gitea", "stripe", "slack", "standard", "cairn"]
+TOOLS = ["claim_next", "claim", "heartbeat", "complete", "get_todo", "list_todos", "create_todo", "read_event"]
+TOOLS += ["admission_status", "create_webhook", "rotate_webhook"]
+KEY = base64.b64encode(b"k" * 32).decode()
+
+http = httpx2.Client(trust_env=False, timeout=30, limits=httpx2.Limits(max_keepalive_connections=0))
+
+
+def wait_until(condition, seconds=30):
+    deadline = time.monotonic() + seconds
+    while not (value := condition()):
+        assert time.monotonic() < deadline, "the expected state was not reached"
+        time.sleep(0.02)
+    return value
+
+
+def environment(**settings):
+    inherited = {name: value for name, value in os.environ.items() if not name.startswith("SWITCHBOARD_")}
+    return inherited | {f"SWITCHBOARD_{name.upper()}": str(value) for name, value in settings.items()}
+
+
+def lease(todo):
+    return {"id": todo["id"], "lease_token": todo["lease_token"]}
+
+
+@dataclass
+class Admin:
+    connection: psycopg.Connection
+
+    def column(self, query, *parameters):
+        return [row[0] for row in self.connection.execute(query, parameters or None)]
+
+    def vend(self, base_url, slug="agent", tools=TOOLS, channels=False):
+        self.column("select switchboard.create_human(%s)", f"owner-of-{slug}")
+        query = "select credential from switchboard.vend_endpoint(%s, %s, '{work}', %s, p_channels => %s)"
+        [credential] = self.column(query, f"owner-of-{slug}", slug, tools, channels)
+        return Agent(f"{base_url}/mcp/{slug}", credential)
+
+    def create_todo(self, title="A todo", payload=None, slug="agent"):
+        query = "select id::text from switchboard.create_todo(%s, 'work', %s, %s)"
+        return self.column(query, slug, title, Jsonb(payload or {}))[0]
+
+    def create_open_webhook(self, base_url):
+        arguments = Jsonb({"endpoint": "agent", "queue": "work", "source_type": "open"})
+        [path] = self.column("select switchboard.run('create_webhook', %s) ->> 'path'", arguments)
+        return Sender(base_url + path, None, "open")
+
+    def states(self):
+        return self.column("select state::text from switchboard.todos order by 1")
+
+    def sessions(self, condition):
+        return self.column(
+            f"""select pid from pg_stat_activity
+                where datname = current_database() and pid <> pg_backend_pid() and {condition}"""
+        )
+
+    def replace_function(self, name, body):
+        """Give a public function another body, to make it slow or broken."""
+        [header] = self.column(
+            "select split_part(pg_get_functiondef(%s::regproc), 'LANGUAGE', 1)", f"switchboard.{name}"
+        )
+        self.connection.execute(f"{header} language plpgsql as $$ begin {body}; end $$")
+
+
+@dataclass
+class Agent:
+    url: str
+    credential: str
+    revision: str = REVISIONS[-1]
+
+    def request(self, method, params=None, headers=None, request_id=1):
+        params = dict(params or {})
+        defaults = {
+            "Authorization": f"Bearer {self.credential}",
+            "Accept": "application/json, text/event-stream",
+            "Content-Type": "application/json",
+        }
+        if self.revision != "2025-03-26" and method != "initialize":
+            defaults["MCP-Protocol-Version"] = self.revision
+        if self.revision == "2026-07-28":
+            defaults |= {"Mcp-Method": method} | ({"Mcp-Name": params["name"]} if "name" in params else {})
+            params["_meta"] = {
+                "io.modelcontextprotocol/protocolVersion": self.revision,
+                "io.modelcontextprotocol/clientCapabilities": {},
+            }
+        message = {"jsonrpc": "2.0", "method": method, "params": params} | ({"id": request_id} if request_id else {})
+        return http.build_request("POST", self.url, content=json.dumps(message), headers=defaults | (headers or {}))
+
+    def send(self, *arguments, **options):
+        return http.send(self.request(*arguments, **options))
+
+    def result(self, tool, **arguments):
+        return self.send("tools/call", {"name": tool, "arguments": arguments}).raise_for_status().json()["result"]
+
+    def call(self, tool, **arguments):
+        result = self.result(tool, **arguments)
+        answer = json.loads(result["content"][0]["text"])
+        assert result["isError"] == ("error" in answer)
+        return answer
+
+    def create_webhook(self, source_type="github", **arguments):
+        answer = self.call("create_webhook", queue="work", source_type=source_type, **arguments)
+        return Sender(answer["url"], answer.get("signing_secret"), source_type, answer["webhook"]["id"])
+
+
+@dataclass
+class Sender:
+    url: str
+    secret: str | None
+    source_type: str = "github"
+    webhook_id: str | None = None
+
+    def sign(self, body=None, delivery_id="d1", age=0):
+        """Return a body and its headers. The signature is the first header."""
+        now = str(int(time.time() - age))
+        if body is None:
+            body = json.dumps({"id": delivery_id, "event_id": delivery_id, "created_at": int(now)}).encode()
+
+        def digest(prefix=""):
+            return hmac.digest(self.secret.encode(), prefix.encode() + body, "sha256").hex()
+
+        match self.source_type:
+            case "github":
+                headers = {"X-Hub-Signature-256": f"sha256={digest()}", "X-GitHub-Delivery": delivery_id}
+            case "gitea":
+                headers = {"X-Gitea-Signature": digest(), "X-Gitea-Delivery": delivery_id}
+            case "stripe":
+                headers = {"Stripe-Signature": f"t={now},v1={digest(f'{now}.')}"}
+            case "slack":
+                headers = {"X-Slack-Signature": f"v0={digest(f'v0:{now}:')}", "X-Slack-Request-Timestamp": now}
+            case "standard":
+                key = base64.b64decode(self.secret.removeprefix("whsec_"))
+                signature = base64.b64encode(hmac.digest(key, f"{delivery_id}.{now}.".encode() + body, "sha256"))
+                headers = {"Webhook-Signature": f"v1,{signature.decode()}"}
+                headers |= {"Webhook-Id": delivery_id, "Webhook-Timestamp": now}
+            case "cairn":
+                headers = {"X-Cairn-Signature": f"sha256={digest()}"}
+            case _:
+                headers = {"X-Delivery-Id": delivery_id}
+        return body, headers | {"Content-Type": "application/json"}
+
+    def deliver(self, body=None, delivery_id="d1", age=0, headers=None):
+        body, signed = self.sign(body, delivery_id, age)
+        return http.post(self.url, content=body, headers=signed | (headers or {}))

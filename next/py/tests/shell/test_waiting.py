@@ -1,0 +1,94 @@
+"""claim_next with wait_seconds."""
+
+import socket
+import time
+
+import pytest
+
+from shell.support import REVISIONS, wait_until
+from switchboard.agents import waiting
+
+LISTENER = "state = 'idle' and query like 'listen %'"
+
+
+@pytest.fixture(autouse=True)
+def no_polling(monkeypatch):
+    """Polling would hide a notification that does not arrive."""
+    monkeypatch.setattr(waiting, "POLL_SECONDS", 60)
+
+
+def wait_for_first_claim(admin):
+    wait_until(lambda: admin.sessions("state = 'idle' and query like '%switchboard.call(%'"))
+
+
+def start_waiting(admin, agent, threads):
+    wait_until(lambda: admin.sessions(LISTENER))
+    answer = threads.submit(agent.call, "claim_next", wait_seconds=50)
+    wait_for_first_claim(admin)
+    return answer
+
+
+def test_a_new_todo_ends_the_wait_and_waiting_holds_no_connection(admin, start_server, threads):
+    agent = admin.vend(start_server(pool_size=1))
+    answer = start_waiting(admin, agent, threads)
+    [created] = agent.create_webhook().deliver().json()["todos"]
+    assert answer.result(10)["todo"]["id"] == created["id"]
+
+
+def test_a_todo_without_a_notification_is_found_by_polling(admin, agent, base_url, threads, monkeypatch):
+    monkeypatch.setattr(waiting, "POLL_SECONDS", 0.2)
+    answer = start_waiting(admin, agent, threads)
+    admin.create_open_webhook(base_url).deliver()
+    assert not answer.result(10)["empty"]
+
+
+def test_a_long_wait_is_cut_to_the_maximum(agent, monkeypatch):
+    monkeypatch.setattr(waiting, "MAX_WAIT_SECONDS", 0.3)
+    started = time.monotonic()
+    assert agent.call("claim_next", wait_seconds=86400)["empty"]
+    assert time.monotonic() - started >= 0.3
+
+
+def test_a_todo_created_while_the_listener_is_disconnected_is_found(admin, agent, threads):
+    answer = start_waiting(admin, agent, threads)
+    admin.column("select pg_terminate_backend(%s, 5000)", *admin.sessions(LISTENER))
+    todo_id = admin.create_todo()
+    assert answer.result(10)["todo"]["id"] == todo_id
+
+
+def test_revoking_the_endpoint_ends_the_wait(admin, agent, threads):
+    answer = start_waiting(admin, agent, threads)
+    admin.column("select switchboard.revoke_endpoint('agent')")
+    assert answer.result(10)["error"]["code"] == "unauthenticated"
+
+
+def test_cancelling_the_request_ends_the_wait(admin, agent, threads):
+    agent.revision = "2025-11-25"
+    answer = start_waiting(admin, agent, threads)
+    agent.send("notifications/cancelled", {"requestId": 1}, request_id=None)
+    assert answer.result(10)["empty"]
+
+
+@pytest.mark.parametrize("revision", REVISIONS[-2:])
+def test_nothing_is_claimed_for_a_client_that_has_left(admin, agent, revision):
+    agent.revision = revision
+    wait_until(lambda: admin.sessions(LISTENER))
+    request = agent.request("tools/call", {"name": "claim_next", "arguments": {"wait_seconds": 50}})
+    head = [b"POST /mcp/agent HTTP/1.1", *(b"%b: %b" % header for header in request.headers.raw)]
+    with socket.create_connection((request.url.host, request.url.port)) as connection:
+        connection.sendall(b"\r\n".join([*head, b"", request.content]))
+        wait_for_first_claim(admin)
+        connection.shutdown(socket.SHUT_WR)
+        assert connection.recv(1) == b""
+    todo_id = admin.create_todo()
+    assert agent.call("get_todo", id=todo_id)["todo"]["state"] == "pending"
+    assert agent.call("claim_next")["todo"]["id"] == todo_id
+
+
+@pytest.mark.slow
+def test_stopping_the_server_answers_waiting_claims(admin, start_process, threads):
+    process, url = start_process()
+    answer = start_waiting(admin, admin.vend(url), threads)
+    process.terminate()
+    assert answer.result(5)["empty"]
+    assert process.wait(10) == 0

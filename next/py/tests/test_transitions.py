@@ -1,0 +1,87 @@
+"""Tries every action in every status, and compares the outcome with the tables in docs/states.md."""
+
+from itertools import product
+
+import psycopg
+import pytest
+
+from servers import ROOT
+
+HOLDER_ACTIONS = {
+    "heartbeat": "heartbeat('agent', id_of('a'), %(caller)s)",
+    "complete": "complete('agent', id_of('a'), %(caller)s)",
+    "fail": "fail('agent', id_of('a'), %(caller)s)",
+    "fail without retry": "fail('agent', id_of('a'), %(caller)s, p_retry => false)",
+    "release": "release('agent', id_of('a'), %(caller)s)",
+    "release with a time": "release('agent', id_of('a'), %(caller)s, p_available_at => clock() + '1 hour')",
+}
+# These do not name a todo, so they are never refused.
+EVENTS = {
+    "time passes": "advance_clock('1 day'), reap_expired(), requeue_due_retries()",
+    "revoke the endpoint": "revoke_endpoint('agent')",
+}
+ACTIONS = {
+    "claim": "claim('agent', id_of('a'), %(caller)s)",
+    "retry": "retry('agent', id_of('a'))",
+    "discard": "run('discard', jsonb_build_object('id', id_of('a')))",
+    **HOLDER_ACTIONS,
+    **EVENTS,
+}
+STEPS_TO = {
+    "pending": [],
+    "scheduled": ["claim", "release with a time"],
+    "claimed": ["claim"],
+    "retrying": ["claim", "fail"],
+    "dead_letter": ["claim", "fail without retry"],
+    "done": ["claim", "complete"],
+}
+
+
+def read_table(first_heading: str) -> list[list[str]]:
+    paragraphs = (ROOT / "docs/states.md").read_text().split("\n\n")
+    (table,) = (paragraph for paragraph in paragraphs if paragraph.startswith(f"| {first_heading} |"))
+    return [[cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines()[2:]]
+
+
+def try_action(connection: psycopg.Connection, status: str, action: str, caller: str, last_attempt: bool) -> str:
+    """Return "conflict", "unchanged", or the new status and state."""
+    last = 2 if status == "retrying" else 1  # A retrying todo has an attempt left.
+    connection.execute("select create_todo('agent', 'inbox', 'a', p_max_attempts => %s)", [last if last_attempt else 5])
+    for step in STEPS_TO[status]:
+        connection.execute(f"select {ACTIONS[step]}", {"caller": "holder"})
+    connection.execute("select advance_clock('1 second')")
+    ((before,),) = connection.execute("select to_jsonb(t) from todos t")
+    assert before["status"] == status
+    try:
+        connection.execute(f"select {ACTIONS[action]}", {"caller": caller})
+    except psycopg.Error as error:
+        if error.sqlstate != "SB409":
+            raise
+        return "conflict"
+    ((after,),) = connection.execute("select to_jsonb(t) from todos t")
+    return "unchanged" if after == before else f"{after['status']} ({after['state']})"
+
+
+@pytest.mark.parametrize("caller", ["holder", "somebody else"])
+def test_only_documented_transitions_happen(helpers_database_url: str, caller: str) -> None:
+    states = {status: state for status, state, _ in read_table("status")}
+    transitions = {
+        (status, action, last_attempt): on_last_attempt if last_attempt and on_last_attempt else target
+        for statuses, action, target, on_last_attempt in read_table("from")
+        for status, last_attempt in product(statuses.split(", "), (False, True))
+    }
+    cases = list(product(states, ACTIONS, (False, True)))
+    assert set(transitions) <= set(cases)
+
+    with psycopg.connect(helpers_database_url, autocommit=True) as connection:
+        ((statuses,),) = connection.execute("select enum_range(null::switchboard_private.todo_status)::text[]")
+        assert set(statuses) == set(states)
+        connection.execute("call set_up()")
+        for case in cases:
+            status, action, last_attempt = case
+            if case in transitions and (caller == "holder" or action not in HOLDER_ACTIONS):
+                expected = f"{transitions[case]} ({states[transitions[case]]})"
+            else:
+                expected = "unchanged" if action in EVENTS else "conflict"
+            with connection.transaction(force_rollback=True):
+                assert try_action(connection, status, action, caller, last_attempt) == expected, case
