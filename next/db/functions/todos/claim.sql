@@ -235,6 +235,7 @@ create or replace function switchboard_private.lock_pending_or_assigned(
     p_endpoint_id uuid, p_queue text, p_assignee text, p_hints scan_hints, p_limit integer)
 returns tid[]
 language plpgsql
+set enable_sort = off  -- a plan made for a short queue would sort the whole queue
 as $$
 begin
     return array(

@@ -193,11 +193,11 @@ def call_everything(db: Session, credential: str, token: str) -> dict[str, int]:
     return buffers
 
 
-@pytest.mark.parametrize(("todos", "command"), [(0, ""), (0, "vacuum analyze"), (5, "analyze")])
+@pytest.mark.parametrize(("todos", "command"), [(0, ""), (0, "vacuum analyze"), (5, "analyze"), (500, "analyze")])
 def test_plans_made_for_small_tables_suit_large_ones(connect: Connect, todos: int, command: str) -> None:
     db, worker = connect(), connect()
     secrets = set_up(db)
-    load(db, todos, "done", "20 days")
+    load(db, todos, "pending", "20 days")
     db.execute(command)
     for _ in range(7):  # PostgreSQL may keep a plan from its sixth use on.
         call_everything(worker, *secrets)

@@ -201,6 +201,7 @@ def test_a_claim_waits_a_second_at_most_for_all_locked_budgets(db: Session, conn
     # Counts the waits of 100 ms instead of measuring the time: a busy machine can only make them fewer.
     waits = set()
     worker = connect()
+    worker.execute("set statement_timeout = '30s'")
     with ThreadPoolExecutor() as pool:
         claim = pool.submit(worker.rows, "select * from claim_next('agent', 'worker')")
         while not claim.done():
