@@ -6,7 +6,8 @@ from endpoints e,
      (select pg_has_role(session_user, 'switchboard_app', 'member')
           or pg_has_role(session_user, 'switchboard_readonly', 'member')) reader (sees_all)
 where reader.sees_all
-   or (e.id = (select b.endpoint_id from bound_logins b where b.login = session_user)
+   or (e.id = (select b.endpoint_id from bound_logins b
+               where b.login = session_user and pg_get_userbyid(b.login_role) = b.login)
        and e.active_until > (select switchboard_private.now()));
 
 

@@ -2,12 +2,7 @@
 --
 -- Endpoints are never deleted, so the tables that are written for every todo have no foreign key to them: checking one
 -- locks the endpoint's row on each insert. Text that decides identity uses the collation "C".
-do $migration$
-begin
--- yoyo commits a migration before it records it, so this file runs again after a crash between the two.
-if to_regclass('switchboard_private.todos') is not null then
-    return;
-end if;
+
 set local search_path = switchboard_private;
 
 comment on schema switchboard is 'A durable work queue for AI agents: the functions and views that callers use.';
@@ -57,20 +52,22 @@ create table credentials (
 
 create table bound_logins (
     login       name primary key,
+    login_role  regrole not null,                         -- a new role with the same name is not bound
     endpoint_id uuid not null references endpoints
 );
 
 create table audit_log (
-    endpoint_id uuid not null references endpoints,
-    id          uuid not null,
+    id          uuid primary key,
+    human_id    uuid not null references humans,
+    endpoint_id uuid references endpoints,                -- null for changes of operator tokens, which are never pruned
     created_at  timestamptz not null,
     actor       text not null,                            -- agent:<slug>, operator:<name> or administrator:<login>
     operation   text not null,
     subject     text,                                     -- a queue or an id
     before      jsonb,
-    after       jsonb,
-    primary key (endpoint_id, id)
+    after       jsonb
 );
+create index audit_log_endpoint on audit_log (endpoint_id, id);
 
 
 -- Todos
@@ -102,13 +99,13 @@ create table todos (
     event_id        uuid,
     kind            text,
     source          text,
-    title           text not null,
     progress        text,
-    payload         jsonb not null,
     result          jsonb,
-    primary key (endpoint_id, id) with (fillfactor = 30)  -- a claim and a completion each add an entry
+    title           text not null,
+    payload         jsonb not null,
+    primary key (id) with (fillfactor = 30)               -- a claim and a completion each add an entry
 ) with (
-    fillfactor = 85,
+    fillfactor = 45,                                      -- a claim finds room on the same page, which saves WAL
     toast_tuple_target = 256,                             -- in rows over 2 kB, updates do not copy the payload
     autovacuum_vacuum_scale_factor = 0.05
 );
@@ -116,9 +113,11 @@ alter table todos alter endpoint_id set (n_distinct = 1); -- plan for the larges
 
 create index todos_pending on todos (endpoint_id, assignee, queue, queued_at) where status = 'pending';
 create index todos_due on todos (endpoint_id, status, due_at) where due_at is not null;
-create index todos_finished on todos (endpoint_id, status, id) where finished_at is not null;
+create index todos_finished on todos (endpoint_id, status, id, queue) where finished_at is not null;
 create unique index todos_live_key on todos (endpoint_id, idempotency_key)
     where idempotency_key is not null and finished_at is null;
+
+create statistics todos_mix (mcv) on endpoint_id, status, queue from todos;  -- for the plans of lists
 
 -- Ended attempts. The attempt that completed a todo stays in the todo's row; all_attempts shows both kinds.
 create table attempts (
@@ -263,10 +262,10 @@ create table events (
     event_type  text,
     headers     jsonb not null,
     body        bytea not null,
-    document    text,                                     -- the JSON inside a form-encoded body
+    form_json   text,                                     -- the JSON inside a form-encoded body
     primary key (endpoint_id, id)
 );
-create index events_delivery on events (endpoint_id, webhook_id, delivery_id, received_at);
+create index events_delivery on events (webhook_id, delivery_id, received_at);
 
 create table refused_deliveries (
     endpoint_id uuid not null,
@@ -283,8 +282,8 @@ create table refused_deliveries (
 create table maintenance_jobs (
     name             text collate "C" primary key,
     last_run_at      timestamptz,
-    has_more         boolean not null default false,      -- the last run stopped before it was finished
-    last_endpoint_id uuid                                 -- where it stopped
+    has_more         boolean not null default false,      -- the job has left work for a later run
+    last_endpoint_id uuid                                 -- set while a pass over the endpoints is incomplete
 );
 
 -- What has happened since aggregate_statistics last ran. It has no index, so that inserts are cheap.
@@ -387,5 +386,3 @@ create type switchboard.admission as (
     window_started_at timestamptz, window_resets_at timestamptz, policy jsonb
 );
 comment on type switchboard.admission is 'The budget of a queue and what is left of it. See admission_status.';
-
-end $migration$;

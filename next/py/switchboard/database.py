@@ -4,6 +4,7 @@ import asyncio
 import json
 import logging
 import math
+import re
 from functools import partial
 from typing import Any
 
@@ -86,12 +87,24 @@ def parse_number(text: str) -> int | float | str:
     return float(text) if "." in text else int(text)
 
 
+def describe(error: psycopg.Error | TimeoutError) -> str:
+    """Say what failed and where. PostgreSQL's own message is left out, because it may quote a payload or secret."""
+    if isinstance(error, psycopg.errors.InvalidSchemaName | psycopg.errors.UndefinedFunction):
+        return "the schema is missing or out of date. Run `switchboard migrate`."
+    if isinstance(error, psycopg.errors.InsufficientPrivilege):
+        return "permission denied. Make the login a member of switchboard_app."
+    if isinstance(error, psycopg.Error) and error.sqlstate:
+        calls = re.findall(r"^PL/pgSQL function ([\w.]+)\(.*\) line (\d+)", error.diag.context or "", re.MULTILINE)
+        return f"{type(error).__name__} ({error.sqlstate})" + "".join(f" in {name}:{line}" for name, line in calls)
+    return type(error).__name__
+
+
 def to_api_error(error: psycopg.Error | TimeoutError) -> ApiError:
     if isinstance(error, psycopg.Error) and error.sqlstate in CODE_BY_SQLSTATE:
         return ApiError(CODE_BY_SQLSTATE[error.sqlstate], error.diag.message_primary or "")
     if isinstance(error, psycopg.DataError) and error.sqlstate in UNSTORABLE:
         return ApiError("invalid_argument", "A value cannot be stored. Remove NUL characters and non-finite numbers.")
-    log.error("Database call failed: %s", type(error).__name__)
+    log.error("Database call failed: %s", describe(error))
     if isinstance(error, psycopg.OperationalError | psycopg.errors.ReadOnlySqlTransaction | TimeoutError):
         return ApiError("unavailable", "The database is busy or unavailable. Try again in a few seconds.")
     return ApiError("internal", "The request failed because of an internal error.")

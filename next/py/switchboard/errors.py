@@ -1,4 +1,4 @@
-"""The errors that callers see. Their messages never contain text from PostgreSQL or from an exception."""
+"""The errors that callers see. Only messages written by Switchboard reach them."""
 
 from typing import Any
 

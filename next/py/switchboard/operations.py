@@ -44,7 +44,7 @@ class Operations:
         """Return the operation's answer, or {"error": ...}."""
         arguments = dict(arguments)
         try:
-            secret = pop_signing_secret(arguments) if operation in caller.needs_secret else None
+            secret = take_signing_secret(arguments) if operation in caller.needs_secret else None
             encrypted = self.keyring.encrypt(secret) if secret else None
             answer = await self.database.value(
                 "select switchboard.call(%s, %s, %s, %s)", caller.credential, operation, Jsonb(arguments), encrypted
@@ -58,12 +58,14 @@ class Operations:
         return dict(order_keys(answer))
 
 
-def pop_signing_secret(arguments: Json) -> str:
-    secret = arguments.pop("signing_secret", None)
+def take_signing_secret(arguments: Json) -> str:
+    """Return the caller's secret, or a new one. The database only learns whether one was given."""
+    secret = arguments.get("signing_secret")
     if secret in (None, "", []):
         return generate_signing_secret()
     if not isinstance(secret, str) or not 16 <= len(secret) <= 512 or not secret.isprintable():
         raise ApiError("invalid_argument", "signing_secret must be a string of 16 to 512 printable characters.")
+    arguments["signing_secret"] = "given"
     return secret
 
 

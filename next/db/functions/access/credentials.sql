@@ -11,8 +11,9 @@ begin
     return (
         select jsonb_build_object(
             'endpoint_id', e.id, 'slug', e.slug, 'queues', e.queues, 'channels', e.channels,
-            'needs_secret', array(select o.name from operations o
-                                  where o.name = any (e.operations) and o.agent_schema->'properties' ? 'signing_secret'))
+            'needs_secret', array(
+                select o.name from operations o
+                where o.name = any (e.operations) and o.agent_schema->'properties' ? 'signing_secret'))
         from endpoints e where e.slug = p_slug and v_caller.role = 'agent' and v_caller.name = p_slug);
 end $$;
 
@@ -37,7 +38,7 @@ set search_path = switchboard_private, pg_temp
 as $$ select switchboard.run('bind_login', jsonb_build_object('endpoint', p_endpoint, 'login', p_login)) $$;
 
 comment on function switchboard.bind_login is
-'Lets a database login act as one endpoint, within its grant. The login must be a member of switchboard_worker only.
+'Lets a database login act as one endpoint, within its grant. The login must be a member of switchboard_worker.
 It passes null as p_endpoint, and its own name or name/anything as p_owner.
 Errors: invalid_argument, not_found, conflict (already bound, or the endpoint is not active).';
 
@@ -74,12 +75,14 @@ begin
     perform check_active(v_endpoint);
     perform from pg_roles r
     where r.rolname = v_login and r.rolname not like '%/%' and pg_has_role(r.oid, 'switchboard_worker', 'member')
-      and not pg_has_role(r.oid, 'switchboard_app', 'member') and not pg_has_role(r.oid, 'switchboard_readonly', 'member');
+      and not pg_has_role(r.oid, 'switchboard_app', 'member')
+      and not pg_has_role(r.oid, 'switchboard_readonly', 'member');
     if not found then
-        perform raise_invalid('login', 'must be a member of switchboard_worker and of no other Switchboard role, '
-                                       'and have no slash in its name');
+        perform raise_invalid('login', 'must be a member of switchboard_worker without a slash in its name, '
+                                       'and must not have the app, admin or readonly role');
     end if;
-    insert into bound_logins (login, endpoint_id) values (v_login, v_endpoint.id) on conflict do nothing;
+    insert into bound_logins (login, login_role, endpoint_id)
+    values (v_login, quote_ident(v_login)::regrole, v_endpoint.id) on conflict do nothing;
     if not found then
         perform raise_error('conflict', 'this login is already bound; call unbind_login first');
     end if;
@@ -109,11 +112,13 @@ language plpgsql
 as $$
 declare
     v_token text := 'sbo_' || new_token();
+    v_human uuid := requested_human(p_request);
     v_id    uuid;
 begin
     insert into credentials (digest, human_id, name, created_at)
-    values (hash_token(v_token), requested_human(p_request), p_request.arguments->>'name', switchboard_private.now())
+    values (hash_token(v_token), v_human, p_request.arguments->>'name', switchboard_private.now())
     returning id into v_id;
+    perform write_audit(p_request, v_id::text, p_human_id => v_human);
     return jsonb_build_object('id', v_id, 'token', v_token);
 end $$;
 
@@ -131,13 +136,17 @@ $$;
 create or replace function switchboard_private.op_revoke_token(p_request request) returns jsonb
 language plpgsql
 as $$
+declare
+    v_human uuid;
 begin
     delete from credentials c
     where c.id = p_request.id and c.endpoint_id is null
-      and ((p_request.caller).role = 'administrator' or c.human_id = (p_request.caller).human_id);
+      and ((p_request.caller).role = 'administrator' or c.human_id = (p_request.caller).human_id)
+    returning c.human_id into v_human;
     if not found then
         perform raise_not_found('token');
     end if;
+    perform write_audit(p_request, p_request.id::text, p_human_id => v_human);
     return jsonb_build_object('revoked', true);
 end $$;
 

@@ -46,9 +46,10 @@ as $$
 $$;
 
 comment on function switchboard.update_endpoint is
-'Changes the settings that are not null, and returns the endpoint.
-p_queues: 1 to 32 names. p_operations: all that it may call; ''default'' stands for the default grant, as in
-''{default,create_todo}''. p_channels: refuse MCP 2026-07-28, so that Claude Code uses a revision with channels.
+'Changes the settings that are not null or empty, and returns the endpoint.
+p_queues: 1 to 32 names. The todos of a removed queue stay until it is added again or they are discarded.
+p_operations: all that it may call. ''{default,create_todo}'' extends the default grant; ''{none}'' grants nothing.
+p_channels: refuse MCP 2026-07-28, so that Claude Code uses a revision with channels.
 p_lease_ttl_seconds: the default lease, initially 300. p_expires_at: ''infinity'' removes the expiry.
 p_retention_days (1 to 3,650) and p_retention_rows (up to 1,000,000; 0 for no limit): how much ended work is kept.
 p_max_webhooks: 0 to 50. Errors: invalid_argument, not_found, conflict (revoked).';
@@ -97,11 +98,12 @@ language plpgsql
 as $$
 declare
     v_old endpoints := lock_endpoint((p_request.endpoint).id);
-    v_new endpoints := save_settings(v_old.id, p_request.arguments);
+    v_new endpoints;
 begin
     if v_old.revoked_at is not null then
         perform raise_error('conflict', 'a revoked endpoint cannot be changed; create a new one');
     end if;
+    v_new := save_settings(v_old.id, p_request.arguments);
     perform write_audit(p_request, null, endpoint_json(v_old), endpoint_json(v_new)),
             pg_notify('switchboard_control', v_old.id::text);
     return jsonb_build_object('endpoint', endpoint_json(v_new));
@@ -186,8 +188,8 @@ as $$
 declare
     v_allowed text[] := array(select o.name from operations o where o.access in ('default', 'by_name') order by o.name);
 begin
-    if not array_remove(p_names, 'default') <@ v_allowed then
-        perform raise_invalid('operations', 'may contain only: default, ' || array_to_string(v_allowed, ', '));
+    if not p_names <@ (v_allowed || array['default', 'none']) then
+        perform raise_invalid('operations', 'may contain only: default, none, ' || array_to_string(v_allowed, ', '));
     end if;
     return array(
         select o.name from operations o

@@ -1,4 +1,4 @@
--- People own endpoints and sign in as operators. The audit log records who changed what.
+-- People own endpoints and sign in as operators.
 
 create or replace function switchboard.create_human(p_name text) returns table (id uuid, name text)
 language sql security definer
@@ -39,16 +39,6 @@ as $$
 $$;
 
 
-create or replace function switchboard_private.op_list_audit(p_request request) returns jsonb
-language sql
-as $$
-    select jsonb_build_object('audit', array(
-        select to_jsonb(a) from audit_log a
-        where a.endpoint_id = any (p_request.endpoint_ids) and a.id < page_start(p_request)
-        order by a.id desc limit page_size(p_request)))
-$$;
-
-
 create or replace function switchboard_private.find_human(p_name_or_id text) returns humans
 language plpgsql
 as $$
@@ -78,15 +68,3 @@ begin
     end if;
     return (find_human(v_name)).id;
 end $$;
-
-
-create or replace function switchboard_private.write_audit(
-    p_request request, p_subject text, p_before jsonb default null, p_after jsonb default null)
-returns void
-language sql
-as $$
-    insert into audit_log (endpoint_id, id, created_at, actor, operation, subject, before, after)
-    select (p_request.endpoint).id, new_id(at), at, (p_request.caller).role || ':' || (p_request.caller).name,
-           p_request.operation, p_subject, nullif(p_before, '{}'), nullif(p_after, '{}')
-    from switchboard_private.now() at
-$$;

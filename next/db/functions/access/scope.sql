@@ -36,13 +36,14 @@ declare
     v_endpoint endpoints;
 begin
     select * into v_endpoint from endpoints e
-    where e.id = (select b.endpoint_id from bound_logins b where b.login = session_user);
+    where e.id = (select b.endpoint_id from bound_logins b
+                  where b.login = session_user and pg_get_userbyid(b.login_role) = b.login);
 
     if not found or v_endpoint.active_until <= switchboard_private.now()
        or (p_endpoint not in ('', v_endpoint.slug) and lower(p_endpoint) <> v_endpoint.id::text) then
         return null;
     elsif p_operation <> all (v_endpoint.operations) then
-        perform raise_error('forbidden', format('this endpoint may not call %s; ask its owner to grant it', p_operation));
+        perform raise_error('forbidden', format('this endpoint may not call %s; ask its owner', p_operation));
     elsif split_part(p_owner, '/', 1) <> session_user then
         perform raise_error('forbidden', 'owner must be the name of your login, alone or followed by /anything',
                             '{"field": "owner"}');

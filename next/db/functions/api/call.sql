@@ -23,7 +23,7 @@ end $$;
 comment on function switchboard.call is
 'For the server: runs an operation (see the view operations) with an endpoint''s credential or an operator''s token.
 Returns its answer, or {"error": {"code", "message", ...}} after undoing its changes. Errors of PostgreSQL itself are
-raised. p_encrypted_secret replaces the argument signing_secret, which must not reach the database.';
+raised. Pass a signing secret only as p_encrypted_secret; the argument signing_secret is just a placeholder.';
 
 
 create or replace function switchboard.run(
@@ -85,7 +85,7 @@ begin
         when 'operator'      then o.access <> 'administrator'
         when 'administrator' then true end;
     if not found then
-        perform raise_error('forbidden', 'this operation does not exist or is not granted to you; use one that is listed');
+        perform raise_error('forbidden', 'this operation does not exist or is not granted; use a listed one');
     end if;
 
     v_request.operation        := p_operation;
@@ -115,7 +115,8 @@ declare
 begin
     if p_request.arguments ? 'endpoint' then
         p_request.endpoint := find_endpoint(p_request.arguments->>'endpoint');
-        if (p_request.endpoint).id is null or (p_request.endpoint).human_id <> v_caller.human_id then
+        if (p_request.endpoint).id is null
+           or (v_caller.role <> 'administrator' and (p_request.endpoint).human_id <> v_caller.human_id) then
             perform raise_not_found('endpoint');
         end if;
     end if;
@@ -132,9 +133,10 @@ begin
     select candidate into v_id from unnest(p_request.endpoint_ids) candidate
     where case p_target
         when 'todo'    then (select true from todos x where x.endpoint_id = candidate and x.id = p_request.id)
-        when 'event'   then (select true from event_by_id(candidate, p_request.id))
+        when 'event'   then (select true from events x where x.endpoint_id = candidate and x.id = p_request.id)
         when 'webhook' then (select true from webhooks x where x.endpoint_id = candidate and x.id = p_request.id)
-        when 'hook'    then (select true from notify_hooks x where x.endpoint_id = candidate and x.id = p_request.id) end;
+        when 'hook'    then (select true from notify_hooks x where x.endpoint_id = candidate and x.id = p_request.id)
+    end;
     if not found then
         perform raise_not_found(p_target);
     end if;

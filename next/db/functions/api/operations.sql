@@ -7,6 +7,7 @@
 -- route    the HTTP method, and the path below /api/v1.
 --
 -- Agents do not get the arguments "endpoint" and "force". Operators do not have to pass "lease_token".
+-- The server completes two keys of an answer: it fills in "signing_secret", and turns "path" into "url".
 
 delete from operations;
 
@@ -23,14 +24,14 @@ with register (name, access, target, route, command, required, optional, descrip
      '{id, lease_token}', '{lease_ttl_seconds, progress, force}',
      'Renew your lease. Call it before lease_expires_at if you need more time.'),
     ('complete', 'default', 'todo', 'POST /todos/{id}/complete', 'todo complete',
-     '{id, lease_token}', '{result, claim_next, force}',
-     'Mark a todo that you claimed as done.'),
+     '{id, lease_token}', '{result, claim_next, queues, lease_ttl_seconds, force}',
+     'Mark a todo that you claimed as done. queues and lease_ttl_seconds apply to claim_next.'),
     ('fail', 'default', 'todo', 'POST /todos/{id}/fail', 'todo fail',
      '{id, lease_token}', '{result, retry, force}',
      'Report that your attempt failed. The todo is retried later, or becomes a dead letter after its last attempt.'),
     ('release', 'default', 'todo', 'POST /todos/{id}/release', 'todo release',
      '{id, lease_token}', '{available_at, delay_seconds, reason, force}',
-     'Give a todo back without failing it. Without a time or delay, it is the next to be claimed.'),
+     'Give a todo back without failing it. Without a time or delay, it can be claimed again at once.'),
     ('list_todos', 'default', 'endpoints', 'GET /todos', 'todo list',
      '{}', '{endpoint, queue, state, limit, before, include_payload}',
      'List todos, newest first, without claiming them. If there are more, pass next_before as before.'),
@@ -69,8 +70,8 @@ with register (name, access, target, route, command, required, optional, descrip
     ('admission_status', 'default', 'endpoints', 'GET /admission', 'queue budget show',
      '{}', '{endpoint, queue}',
      'Show the budgets of queues: what is left, and when claims are possible again.'),
-    ('get_admission_policy', 'operator', 'endpoint', 'GET /admission/endpoint:{endpoint}/{queue}', 'queue budget history',
-     '{endpoint, queue}', '{}',
+    ('get_admission_policy', 'operator', 'endpoint', 'GET /admission/endpoint:{endpoint}/{queue}',
+     'queue budget history', '{endpoint, queue}', '{}',
      'Show one budget with its last 30 windows and its recent changes.'),
     ('set_admission_policy', 'by_name', 'endpoint', 'PUT /admission/endpoint:{endpoint}/{queue}', 'queue budget set',
      '{endpoint, queue, policy}', '{}',
@@ -205,7 +206,7 @@ with register (name, access, target, route, command, required, optional, descrip
     ('never_expires', 'boolean', '{}', 'Remove the expiry.'),
     ('offset', 'integer', '{"minimum": 0}', '0, or the last next_offset.'),
     ('operations', 'array', '{"items": {"type": "string"}}',
-     'All operations that the endpoint may call. "default" stands for the default grant.'),
+     'All operations that the endpoint may call. "default" stands for the default grant, "none" for nothing.'),
     ('payload', 'object', '{}', 'The data for the work, up to 256 KiB.'),
     ('policy', 'object', '{"properties": {
         "max_in_flight": {"type": "integer", "minimum": 0, "maximum": 10000},
@@ -225,7 +226,7 @@ with register (name, access, target, route, command, required, optional, descrip
     ('retention_days', 'integer', '{"minimum": 1, "maximum": 3650}', 'How long ended todos and events are kept.'),
     ('retention_rows', 'integer', '{"minimum": 0, "maximum": 1000000}', 'How many of each are kept; 0 for no limit.'),
     ('retry', 'boolean', '{}', 'false if another attempt cannot help.'),
-    ('signing_secret', 'string', '{}', 'The secret, if the other side provides it. Otherwise one is generated.'),
+    ('signing_secret', 'string', '{}', 'Generated if left out. Generic and open webhooks have none.'),
     ('slug', 'string', '{}', 'The name of the endpoint in its URL.'),
     ('source', 'string', '{"maxLength": 128}', 'A label for where the work comes from.'),
     ('source_type', 'string',

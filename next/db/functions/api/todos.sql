@@ -54,9 +54,10 @@ create or replace function switchboard_private.op_complete(p_request request) re
 language plpgsql
 as $$
 declare
-    v_answer jsonb := ended_answer(p_request, switchboard.complete((p_request.endpoint).slug, p_request.id,
-        acting_owner(p_request), p_request.arguments->'result', p_request.arguments->>'lease_token'));
+    v_answer jsonb;
 begin
+    v_answer := finish_call(p_request, switchboard.complete((p_request.endpoint).slug, p_request.id,
+        acting_owner(p_request), p_request.arguments->'result', p_request.arguments->>'lease_token'));
     if p_request.arguments->'claim_next' is distinct from 'true' then
         return v_answer;
     elsif (p_request.caller).role = 'agent' and 'claim_next' <> all ((p_request.endpoint).operations) then
@@ -69,7 +70,7 @@ end $$;
 create or replace function switchboard_private.op_fail(p_request request) returns jsonb
 language sql
 as $$
-    select ended_answer(p_request, switchboard.fail((p_request.endpoint).slug, p_request.id, acting_owner(p_request),
+    select finish_call(p_request, switchboard.fail((p_request.endpoint).slug, p_request.id, acting_owner(p_request),
         p_request.arguments->'result', p_request.arguments->>'lease_token', (p_request.arguments->'retry')::boolean))
 $$;
 
@@ -84,7 +85,7 @@ begin
     if p_request.arguments ?& '{available_at,delay_seconds}' then
         perform raise_invalid('delay_seconds', 'cannot be used together with available_at');
     end if;
-    return ended_answer(p_request, switchboard.release((p_request.endpoint).slug, p_request.id, acting_owner(p_request),
+    return finish_call(p_request, switchboard.release((p_request.endpoint).slug, p_request.id, acting_owner(p_request),
         p_request.arguments->>'lease_token', v_available_at, p_request.arguments->>'reason'));
 end $$;
 
@@ -161,7 +162,8 @@ begin
 end $$;
 
 
--- The caller's name. With "force", which agents cannot pass, it is the name of the todo's current owner.
+-- The caller's name. With "force", which agents cannot pass, it locks the todo, writes an audit entry and returns
+-- the todo's current owner.
 create or replace function switchboard_private.acting_owner(p_request request) returns text
 language plpgsql
 as $$
@@ -181,7 +183,8 @@ begin
 end $$;
 
 
-create or replace function switchboard_private.ended_answer(p_request request, p_todo switchboard.todo) returns jsonb
+-- Returns the answer of complete, fail or release. With "force", it first marks the attempt as overridden.
+create or replace function switchboard_private.finish_call(p_request request, p_todo switchboard.todo) returns jsonb
 language plpgsql
 as $$
 begin
@@ -189,4 +192,22 @@ begin
         perform mark_overridden(p_todo.endpoint_id, p_todo.id);
     end if;
     return todo_answer(p_todo);
+end $$;
+
+
+create or replace function switchboard_private.op_discard(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_row tid;
+begin
+    select t.ctid into v_row from todos t
+    where t.endpoint_id = (p_request.endpoint).id and t.id = p_request.id
+      and t.status in ('pending', 'scheduled', 'retrying')
+    for no key update;
+    if not found then
+        perform raise_error('conflict', 'only a pending or retrying todo can be discarded');
+    end if;
+    perform make_dead_letters(array[v_row], 'discarded'), write_audit(p_request, p_request.id::text);
+    return todo_answer(read_todo((p_request.endpoint).id, null, p_request.id));
 end $$;

@@ -44,9 +44,9 @@ shares the budget; claim and claim_next charge by themselves.
 Errors: invalid_argument, forbidden, not_found, conflict, deferred, unavailable (the budget is locked). SPEC-0030.';
 
 
--- Counting in_flight reads all claimed todos of the endpoint. With p_quick, it is counted only if it has a limit.
+-- Counting in_flight reads all claimed todos of the endpoint. p_limits_only skips it unless it has a limit.
 create or replace function switchboard_private.read_budget(
-    p_endpoint_id uuid, p_queue text, p_quick boolean default false)
+    p_endpoint_id uuid, p_queue text, p_limits_only boolean default false)
 returns switchboard.admission
 language plpgsql
 as $$
@@ -62,7 +62,7 @@ begin
     v_budget.max_in_flight         := v_row.policy->>'max_in_flight';
     v_budget.max_claims_per_window := v_row.policy->>'max_claims_per_window';
 
-    if v_budget.max_in_flight > 0 or not p_quick then
+    if v_budget.max_in_flight > 0 or not p_limits_only then
         select count(*), min(c.due_at) into v_budget.in_flight, v_first_expiry
         from claimed_todos(p_endpoint_id) c where c.queue = p_queue;
     end if;
@@ -118,7 +118,7 @@ create or replace function switchboard_private.has_room(p_endpoint endpoints, p_
 language sql
 as $$
     select case when p_queue = any (p_endpoint.limited_queues)
-                then (read_budget(p_endpoint.id, p_queue, p_quick => true)).status = 'open' else true end
+                then (read_budget(p_endpoint.id, p_queue, p_limits_only => true)).status = 'open' else true end
 $$;
 
 
@@ -130,7 +130,7 @@ language plpgsql
 set lock_timeout = '100ms'  -- it applies to each wait separately, so the loop enforces the total
 as $$
 declare
-    v_budget switchboard.admission := read_budget(p_endpoint_id, p_queue, p_quick => true);
+    v_budget switchboard.admission := read_budget(p_endpoint_id, p_queue, p_limits_only => true);
 begin
     if v_budget.status <> 'open' or v_budget.policy is null then
         return v_budget;
@@ -145,7 +145,7 @@ begin
         end;
     end loop;
     if found then
-        return read_budget(p_endpoint_id, p_queue, p_quick => true);  -- again, to see claims committed meanwhile
+        return read_budget(p_endpoint_id, p_queue, p_limits_only => true);  -- again, now under the lock
     end if;
     v_budget.status         := 'busy';
     v_budget.claims_allowed := 0;
@@ -174,7 +174,7 @@ begin
     if p_claims = p_budget.claims_allowed then
         insert into deferred_queues (endpoint_id, queue) values (p_endpoint_id, p_budget.queue);
     end if;
-    perform count_activity(p_endpoint_id, p_budget.queue, 'charged', p_claims);
+    perform record_activity(p_endpoint_id, p_budget.queue, 'charged', p_claims);
 end $$;
 
 

@@ -160,7 +160,7 @@ begin
 
     v_endpoint := refresh_endpoint(v_endpoint.id);
     if has_room(v_endpoint, v_queue) then
-        perform reopen_queue(v_endpoint, v_queue);
+        perform notify_if_reopened(v_endpoint, v_queue);
     else
         insert into deferred_queues (endpoint_id, queue) values (v_endpoint.id, v_queue);
     end if;

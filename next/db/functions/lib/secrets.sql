@@ -16,7 +16,7 @@ language plpgsql
 as $$
 begin
     if coalesce(p_request.encrypted_secret, '') = '' then
-        perform raise_invalid('signing_secret', 'must be encrypted by the server; call this operation through the server');
+        perform raise_invalid('signing_secret', 'must be encrypted by the server; call this operation through it');
     end if;
     return p_request.encrypted_secret;
 end $$;

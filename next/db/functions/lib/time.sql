@@ -7,7 +7,7 @@ language sql
 as $$ select clock_timestamp() $$;
 
 
--- A version 7 UUID (RFC 9562): milliseconds, the version with the microseconds, and 62 random bits.
+-- A version 7 UUID (RFC 9562): milliseconds, the version with the microseconds, and the variant with random bits.
 create or replace function switchboard_private.new_id(p_at timestamptz) returns uuid
 language plpgsql
 as $$
@@ -15,7 +15,7 @@ declare
     v_microseconds bigint := (date_part('epoch', p_at) * 1000000)::bigint;
 begin
     return (lpad(to_hex(((v_microseconds / 1000) << 16) + x'7000'::integer + v_microseconds % 1000), 16, '0')
-            || right(gen_random_uuid()::text, 18))::uuid;
+            || to_hex(x'8000000000000000'::bigint | (random() * 2 ^ 62)::bigint))::uuid;
 end $$;
 
 

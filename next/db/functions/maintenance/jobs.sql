@@ -1,7 +1,7 @@
--- Maintenance. pg_cron runs each job every 30 seconds in a transaction of its own, and the server runs any that is late.
+-- Maintenance. pg_cron runs each job every 30 seconds in its own transaction, and the server runs any that is late.
 --
--- A job can be called at any time and from anywhere. It returns 0 if it is already running, skips rows that are locked,
--- and stops after about half a second. A job that stopped early counts as late, so the server continues it at once.
+-- A job can be called at any time and from anywhere. It returns 0 if it is already running, skips locked rows, and
+-- does at most about half a second of work. A job with work left counts as late, so the server soon continues it.
 
 insert into maintenance_jobs (name)
 select unnest(array['reap_expired', 'requeue_due_retries', 'sweep_stalled', 'reopen_admission', 'retire_endpoints',
@@ -71,7 +71,7 @@ language sql security definer
 set search_path = switchboard_private, pg_temp
 as $$
     select j.name from maintenance_jobs j
-    where j.last_run_at is null or j.has_more
+    where j.last_run_at is null or j.has_more or j.last_endpoint_id is not null
        or abs(extract(epoch from switchboard_private.now() - j.last_run_at)) > 30  -- the clock may have been put back
     order by j.name
 $$;
@@ -85,13 +85,14 @@ create or replace function switchboard_private.start_job(p_job text) returns boo
 language plpgsql
 as $$
 begin
-    update maintenance_jobs set last_run_at = switchboard_private.now(), has_more = false
+    update maintenance_jobs set last_run_at = switchboard_private.now()
     where name = (select j.name from maintenance_jobs j where j.name = p_job for update skip locked);
     return found;
 end $$;
 
 
--- Runs a job for one endpoint after another, in batches. It starts after the endpoint at which it last stopped.
+-- Runs a job for one endpoint after another, in batches. When time is up, the next run continues with the next
+-- endpoint, so that a large one cannot hold up the others. Another pass follows if an endpoint was left unfinished.
 create or replace function switchboard_private.run_job(p_job text) returns integer
 language plpgsql
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan
@@ -103,16 +104,22 @@ declare
     v_total    integer          := 0;
     v_count    integer;
     v_endpoint endpoints;
+    v_job      maintenance_jobs;
 begin
     if not start_job(p_job) then
         return 0;
     end if;
+    select * into v_job from maintenance_jobs j where j.name = p_job;
+    if v_job.last_endpoint_id is null then  -- a new pass begins
+        update maintenance_jobs j set has_more = false where j.name = p_job;
+    end if;
     for v_endpoint in
-        select e.* from endpoints e, maintenance_jobs j
-        where j.name = p_job and case p_job when 'prune' then true
-                                            when 'retire_endpoints' then e.active_until <= v_now
-                                            else e.active_until > v_now end
-        order by e.id <= j.last_endpoint_id, e.id
+        select * from endpoints e
+        where (v_job.last_endpoint_id is null or e.id > v_job.last_endpoint_id)
+          and case p_job when 'prune' then true
+                         when 'retire_endpoints' then e.active_until <= v_now
+                         else e.active_until > v_now end
+        order by e.id
     loop
         loop
             v_count := case p_job
@@ -125,11 +132,16 @@ begin
             end;
             v_total := v_total + v_count;
             if clock_timestamp() > v_deadline then
-                update maintenance_jobs j set has_more = true, last_endpoint_id = v_endpoint.id where j.name = p_job;
+                update maintenance_jobs j
+                set last_endpoint_id = v_endpoint.id, has_more = j.has_more or v_count >= v_batch where j.name = p_job;
                 return v_total;
             end if;
             exit when v_count < v_batch;
         end loop;
     end loop;
+    update maintenance_jobs j set last_endpoint_id = null where j.name = p_job;
+    if v_total = 0 and v_job.has_more and v_job.last_endpoint_id is not null then
+        return run_job(p_job);  -- start the next pass now, so that a caller does not take 0 for "finished"
+    end if;
     return v_total;
 end $$;

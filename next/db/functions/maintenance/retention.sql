@@ -1,5 +1,5 @@
--- Retention: what the job prune deletes. Live todos and their events are never deleted.
--- Ids sort by time, so "older than" is a range of the primary key.
+-- Retention: what the job prune deletes. Live todos are never deleted, and an event stays as long as its todo.
+-- Ids sort by time, so "older than" is a range of an index.
 
 -- Deletes up to p_limit rows of each kind and returns how many.
 create or replace function switchboard_private.prune_endpoint(p_endpoint endpoints, p_limit integer) returns integer
@@ -34,7 +34,8 @@ begin
     select count(*) into v_count
     from (table old_audit union all table old_calls union all table old_statistics union all table old_windows) deleted;
 
-    return v_count + prune_todos(p_endpoint, v_cutoff, p_limit) + prune_events(p_endpoint, v_cutoff_id, p_limit);
+    v_count := v_count + prune_todos(p_endpoint, v_cutoff, p_limit);
+    return v_count + prune_events(p_endpoint, v_cutoff_id, p_limit);
 end $$;
 
 
@@ -63,9 +64,10 @@ begin
         delete from todos where ctid = any (array(
             select ended.ctid from unnest('{done,dead_letter}'::todo_status[]) s, lateral (
                 select t.ctid from todos t
-                where t.endpoint_id = p_endpoint.id and t.status = s and t.finished_at is not null and t.id <= v_last_id
+                where t.endpoint_id = p_endpoint.id and t.finished_at is not null
+                  and t.status between s and s and (t.status, t.id) <= (s, v_last_id)  -- keeps to todos_finished
                   and (t.id <= v_excess_id or t.finished_at < p_cutoff)
-                order by t.id limit p_limit for update skip locked) ended
+                order by t.status, t.id limit p_limit for update skip locked) ended
             limit p_limit))
         returning id)
     select array_agg(id) into v_ids from deleted;
@@ -92,8 +94,7 @@ begin
     delete from events where ctid = any (array(
         select e.ctid from events e
         where e.endpoint_id = p_endpoint.id and e.id <= v_last_id
-          and (select t.finished_at is null from todos t
-               where t.endpoint_id = e.endpoint_id and t.id = e.todo_id) is not true
+          and (select t.id from todos t where t.id = e.todo_id) is null
         order by e.id limit p_limit for update skip locked));
     get diagnostics v_count = row_count;
     return v_count;

@@ -30,7 +30,7 @@ comment on function switchboard.aggregate_statistics is
 records that it processed.';
 
 
-create or replace function switchboard_private.count_activity(
+create or replace function switchboard_private.record_activity(
     p_endpoint_id uuid, p_queue text, p_counter text, p_amount integer default 1)
 returns void
 language plpgsql

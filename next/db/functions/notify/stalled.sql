@@ -1,7 +1,7 @@
 -- Nudges for stalled queues (SPEC-0038).
 --
--- A queue is stalled when its oldest ready todo is more than two minutes old. A nudge calls the queue's notify hooks
--- once for that todo. It does not change the todo or ring the doorbell.
+-- A nudge calls a queue's notify hooks once, for its oldest ready todo. It does not change the todo or ring the
+-- doorbell. The first nudge comes when that todo has waited for five minutes. After a claim, two minutes are enough.
 
 create or replace function switchboard.sweep_stalled() returns integer
 language plpgsql security definer
@@ -27,8 +27,8 @@ begin
             left join last_claims() c using (endpoint_id, queue))
         select s.endpoint_id, s.queue, s.todo_id, case when s.progressed then 1 else s.nudges + 1 end as number
         from stalled s
-        where s.progressed or coalesce(s.last_nudged_at, s.created_at) + v_delays[s.nudges + 1] <= v_now
-        order by number, s.last_nudged_at nulls first, s.created_at
+        where s.progressed or coalesce(s.last_nudged_at, s.waiting_since) + v_delays[s.nudges + 1] <= v_now
+        order by number, s.last_nudged_at nulls first, s.waiting_since
         limit 4
     loop
         insert into queue_stall_nudges (endpoint_id, queue, nudges, last_nudged_at)
@@ -48,16 +48,16 @@ again at once and the count restarts. SPEC-0038.';
 
 -- The stalled queues that have an enabled notify hook, each with its oldest ready todo.
 create or replace function switchboard_private.stalled_queues(p_now timestamptz)
-returns table (endpoint_id uuid, queue text, todo_id uuid, created_at timestamptz)
+returns table (endpoint_id uuid, queue text, todo_id uuid, waiting_since timestamptz)
 language plpgsql
 as $$
 declare
     v_recent uuid := new_id(p_now - interval '5 minutes');
 begin
     return query
-    select e.id, q, t.id, t.created_at
+    select e.id, q, t.id, t.waiting_since
     from endpoints e, unnest(e.queues) q, oldest_trusted_todo(e, q) t
-    where e.has_notify_hooks and e.active_until > p_now and t.created_at < p_now - interval '2 minutes'
+    where e.has_notify_hooks and e.active_until > p_now and t.waiting_since < p_now - interval '2 minutes'
       and exists (select from notify_hooks h
                   where h.endpoint_id = e.id and h.disabled_until is null and (h.queues is null or q = any (h.queues)))
       and has_room(e, q)

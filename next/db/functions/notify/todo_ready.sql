@@ -16,7 +16,7 @@ begin
         if not has_room(p_endpoint, p_queue) then
             insert into deferred_queues (endpoint_id, queue) values (p_endpoint.id, p_queue);
             return;
-        elsif reopen_queue(p_endpoint, p_queue) then
+        elsif notify_if_reopened(p_endpoint, p_queue) then
             return;  -- its notification covers these todos, too
         end if;
     end if;
@@ -29,18 +29,18 @@ end $$;
 
 
 -- Call this after attempts have ended, because that lowers the number in flight.
-create or replace function switchboard_private.reopen_queues(p_endpoint endpoints) returns void
+create or replace function switchboard_private.notify_reopened_queues(p_endpoint endpoints) returns void
 language plpgsql
 as $$
 begin
     if cardinality(p_endpoint.limited_queues) > 0 then
-        perform reopen_queue(p_endpoint, q) from unnest(p_endpoint.limited_queues) q;
+        perform notify_if_reopened(p_endpoint, q) from unnest(p_endpoint.limited_queues) q;
     end if;
 end $$;
 
 
 -- Sends one notification if the queue was deferred, has room now and has pending todos. Returns whether it did.
-create or replace function switchboard_private.reopen_queue(p_endpoint endpoints, p_queue text) returns boolean
+create or replace function switchboard_private.notify_if_reopened(p_endpoint endpoints, p_queue text) returns boolean
 language plpgsql
 as $$
 begin
@@ -77,7 +77,7 @@ begin
         select distinct d.queue from deferred_queues d
         where d.endpoint_id = p_endpoint.id and d.queue = any (p_endpoint.queues)
     loop
-        if reopen_queue(p_endpoint, v_queue) then
+        if notify_if_reopened(p_endpoint, v_queue) then
             v_reopened := v_reopened + 1;
         else  -- one row per queue is enough
             delete from deferred_queues where ctid = any (array(
@@ -101,13 +101,13 @@ begin
 end $$;
 
 
--- Todos from open webhooks are not trusted: anybody can send them, so they must not start or wake an agent.
+-- Todos from open webhooks are not trusted: anybody can send them, so they cause no hook call or doorbell.
 create or replace function switchboard_private.oldest_trusted_todo(p_endpoint endpoints, p_queue text)
-returns table (id uuid, created_at timestamptz)
+returns table (id uuid, waiting_since timestamptz)
 language sql stable
 as $$
-    select first.id, first.created_at
+    select first.id, first.waiting_since
     from unnest(array[''] || p_endpoint.assignees) a,
     lateral (select * from pending_todos(p_endpoint.id, p_queue, a) t where t.trust_mode <> 'open' limit 1) first
-    order by first.created_at limit 1
+    order by first.waiting_since limit 1
 $$;

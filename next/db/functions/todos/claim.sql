@@ -12,14 +12,20 @@ create or replace function switchboard.claim_next(
     p_limit             integer default 1)
 returns setof switchboard.todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set plan_cache_mode = force_generic_plan
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set plan_cache_mode = force_generic_plan
 as $$
 declare
-    v_endpoint endpoints   := find_endpoint(p_endpoint, 'claim_next', p_owner);
-    v_lease    interval    := checked_lease(v_endpoint, p_owner, p_lease_ttl_seconds);
-    v_rows     tid[]       := lock_next(v_endpoint, p_owner, p_queues, least(coalesce(p_limit, 1), 1000));
-    v_now      timestamptz := switchboard_private.now();
+    v_endpoint endpoints := find_endpoint(p_endpoint, 'claim_next', p_owner);
+    v_lease    interval  := checked_lease(v_endpoint, p_owner, p_lease_ttl_seconds);
+    v_rows     tid[];
+    v_now      timestamptz;
 begin
+    if p_limit < 1 then
+        perform raise_invalid('limit', 'must be at least 1');
+    end if;
+    v_rows := lock_next(v_endpoint, p_owner, p_queues, least(coalesce(p_limit, 1), 1000));
+    v_now  := switchboard_private.now();  -- after any wait for a budget
     if cardinality(v_rows) = 1 then
         return next start_attempt(v_rows[1], p_owner, v_now, v_lease);
     elsif cardinality(v_rows) > 1 then
@@ -46,7 +52,8 @@ create or replace function switchboard.claim(
     p_endpoint text, p_id uuid, p_owner text, p_lease_ttl_seconds integer default null)
 returns switchboard.todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set plan_cache_mode = force_generic_plan
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set plan_cache_mode = force_generic_plan
 as $$
 declare
     v_endpoint endpoints        := find_endpoint(p_endpoint, 'claim', p_owner);
@@ -61,7 +68,7 @@ begin
     end if;
 
     -- IS TRUE keeps the planner on the primary key and off the partial indexes.
-    perform requeue_due(v_endpoint, array(
+    perform move_due_rows(v_endpoint, array(
         select t.ctid from todos t where t.endpoint_id = v_endpoint.id and t.id = p_id and (t.due_at <= v_now) is true
         for no key update skip locked));
     select t.ctid into v_row from todos t
@@ -114,10 +121,9 @@ declare
     v_assignee text        := split_part(p_owner, '/', 1);
     v_hints    scan_hints  := newest_hints(p_endpoint.id);
     v_rows     tid[];
-    v_released integer;
 begin
-    if p_limit < 1 or current_setting('transaction_isolation') <> 'read committed' then
-        perform check_read_committed(), raise_invalid('limit', 'must be at least 1');
+    if current_setting('transaction_isolation') <> 'read committed' then
+        perform check_read_committed();
     elsif (p_endpoint.active_until > v_now) is not true then
         return '{}';
     elsif not v_queues <@ p_endpoint.queues then
@@ -129,6 +135,7 @@ begin
         perform release_due(p_endpoint, '{claimed,retrying,scheduled}', p_limit, v_queues, v_hints.due_from);
     end if;
 
+    -- Fast path: one queue, no budget, and no todo can be assigned to this worker.
     if cardinality(v_queues) = 1 and not v_queues && p_endpoint.limited_queues
        and v_assignee <> all (p_endpoint.assignees) then
         v_rows := lock_pending(p_endpoint.id, v_queues[1], v_hints, p_limit);
@@ -136,19 +143,35 @@ begin
         v_rows := lock_from_queues(p_endpoint, v_queues, v_assignee, v_hints, p_limit, p_wait => false);
     end if;
 
-    -- Before answering "nothing", look for todos that were committed late or that have just become due.
     if cardinality(v_rows) = 0 then
         v_hints := earlier_hints(p_endpoint.id, v_hints.set_at);
-        for v_round in 1..20 loop  -- repeated, because a due todo may become a dead letter or be over budget
-            v_released := release_due(p_endpoint, '{claimed,retrying,scheduled}', p_limit, v_queues, v_hints.due_from);
-            v_rows := lock_from_queues(p_endpoint, v_queues, v_assignee, v_hints, p_limit, p_wait => v_released = 0);
-            exit when cardinality(v_rows) > 0 or v_released = 0;
-        end loop;
+        v_rows  := look_again(p_endpoint, v_queues, v_assignee, v_hints, p_limit);
     end if;
 
     if random() * 128 < cardinality(v_rows) then  -- about once per 128 todos
         perform advance_hints(p_endpoint, v_hints);
     end if;
+    return v_rows;
+end $$;
+
+
+-- Before a claim answers "nothing", it looks for todos that were committed late or have just become due, and waits for
+-- a locked budget. This can take several rounds, because a due todo may become a dead letter or be over budget.
+create or replace function switchboard_private.look_again(
+    p_endpoint endpoints, p_queues text[], p_assignee text, p_hints scan_hints, p_limit integer)
+returns tid[]
+language plpgsql
+as $$
+declare
+    v_max_rounds constant integer := 20;
+    v_moved      integer;
+    v_rows       tid[];
+begin
+    for v_round in 1..v_max_rounds loop
+        v_moved := release_due(p_endpoint, '{claimed,retrying,scheduled}', p_limit, p_queues, p_hints.due_from);
+        v_rows  := lock_from_queues(p_endpoint, p_queues, p_assignee, p_hints, p_limit, p_wait => v_moved = 0);
+        exit when cardinality(v_rows) > 0 or v_moved = 0;
+    end loop;
     return v_rows;
 end $$;
 
@@ -173,7 +196,7 @@ begin
         if v_queue.name = any (p_endpoint.limited_queues) then
             v_budget := lock_budget(p_endpoint.id, v_queue.name, v_deadline);
             if p_wait and v_budget.claims_allowed = 0 then
-                perform count_activity(p_endpoint.id, v_queue.name, 'refused:' || v_budget.status);
+                perform record_activity(p_endpoint.id, v_queue.name, 'refused:' || v_budget.status);
             end if;
             continue when v_budget.claims_allowed = 0;
         end if;
@@ -202,7 +225,8 @@ language sql stable
 as $$
     select q.name, assigned.created_at is not null
     from (select distinct unnest(p_queues)) q (name)
-    left join lateral (select t.created_at from pending_todos(p_endpoint_id, q.name, '', pending_from(p_hints, q.name)) t
+    left join lateral (select t.created_at
+                       from pending_todos(p_endpoint_id, q.name, '', pending_from(p_hints, q.name)) t
                        limit 1) unassigned on true
     left join lateral (select t.created_at from pending_todos(p_endpoint_id, q.name, p_assignee) t
                        -- Evaluated once. If the worker has no assigned todos, it saves a lookup per queue.
@@ -242,8 +266,9 @@ begin
         select locked.ctid
         from (select p.row_id, p.queued_at from pending_todos(p_endpoint_id, p_queue, p_assignee) p
               union all
-              select p.row_id, p.queued_at from pending_todos(p_endpoint_id, p_queue, '', pending_from(p_hints, p_queue)) p
-              order by queued_at limit p_limit + 5000) candidate,
+              select p.row_id, p.queued_at
+              from pending_todos(p_endpoint_id, p_queue, '', pending_from(p_hints, p_queue)) p
+              order by queued_at limit p_limit + 5000) candidate,  -- with room for rows that others have locked
         lateral (select t.ctid from todos t where t.ctid = candidate.row_id and (t.status = 'pending') is true
                  for no key update skip locked) locked
         limit p_limit);

@@ -19,7 +19,8 @@ create or replace function switchboard.heartbeat(
     p_progress          text default null)
 returns switchboard.todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set plan_cache_mode = force_generic_plan
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set plan_cache_mode = force_generic_plan
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'heartbeat', p_owner);
@@ -47,12 +48,14 @@ create or replace function switchboard.complete(
     p_endpoint text, p_id uuid, p_owner text, p_result jsonb default null, p_lease_token text default null)
 returns switchboard.todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set plan_cache_mode = force_generic_plan
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set plan_cache_mode = force_generic_plan
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'complete', p_owner);
-    v_todo     todos     := complete_todo(v_endpoint, p_id, p_owner, p_result, p_lease_token);
+    v_todo     todos;
 begin
+    v_todo := complete_todo(v_endpoint, p_id, p_owner, p_result, p_lease_token);
     return as_todo(v_todo);
 end $$;
 
@@ -72,7 +75,8 @@ create or replace function switchboard.complete_and_claim_next(
     p_lease_ttl_seconds integer default null)
 returns setof switchboard.todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set plan_cache_mode = force_generic_plan
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set plan_cache_mode = force_generic_plan
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'claim_next', p_owner);
@@ -94,6 +98,7 @@ end $$;
 
 comment on function switchboard.complete_and_claim_next is
 'Completes one todo and claims the next in one call. Returns the next todo, or no row if there is none.
+Repeating the call claims another todo.
 Pass null as p_id when there is nothing to complete yet. Arguments and errors: see complete and claim_next.';
 
 
@@ -101,48 +106,49 @@ create or replace function switchboard.complete_batch(
     p_endpoint text, p_owner text, p_ids uuid[], p_lease_tokens text[] default null, p_results jsonb[] default null)
 returns table (id uuid, outcome text)
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set plan_cache_mode = force_generic_plan
-set enable_hashjoin = off set enable_mergejoin = off set enable_material = off  -- look up each id in the primary key
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set plan_cache_mode = force_generic_plan
+set enable_bitmapscan = off  -- an index scan locks in id order, so that two batches cannot deadlock
 as $$
 declare
     v_endpoint endpoints   := find_endpoint(p_endpoint, 'complete', p_owner);
     v_now      timestamptz := switchboard_private.now();
-    v_count    integer;
-    v_done     bigint[];  -- positions in p_ids
+    v_done     uuid[];
 begin
-    if p_ids is null or cardinality(p_ids) > 1000 then
+    if p_ids is null or cardinality(p_ids) > 1000 or array_ndims(p_ids) > 1 then
         perform raise_invalid('ids', 'must be an array of at most 1,000 ids');
-    elsif cardinality(p_lease_tokens) not in (0, cardinality(p_ids)) then
+    elsif array_dims(p_lease_tokens) <> array_dims(p_ids) then
         perform raise_invalid('lease_tokens', 'must have one element for each id');
-    elsif cardinality(p_results) not in (0, cardinality(p_ids)) then
+    elsif array_dims(p_results) <> array_dims(p_ids) then
         perform raise_invalid('results', 'must have one element for each id');
     end if;
 
     with done as (
         update todos t
-        set status = 'done', due_at = null, finished_at = v_now, result = checked_json('result', given.result)
-        from (select g.*, v_endpoint.id as endpoint_id
-              from unnest(p_ids, p_lease_tokens, p_results) with ordinality g (id, token, result, position)
-              order by g.id) given  -- in id order, so that two batches cannot deadlock
-        -- With a plain =, a plan made for a small table reads all todos of the endpoint.
-        where t.endpoint_id = any (array[given.endpoint_id]) and t.id = given.id
-          and is_claimed_by(t, p_owner, given.token)
-        returning given.position, t.queue, t.claimed_at, uncounted_wait(t) as waited_from
+        set status = 'done', due_at = null, finished_at = v_now,
+            result = checked_json('result', p_results[array_position(p_ids, t.id)])
+        where t.endpoint_id = v_endpoint.id and t.id = any (p_ids)
+          and is_claimed_by(t, p_owner, p_lease_tokens[array_position(p_ids, t.id)])
+        returning t.id, t.queue, t.claimed_at, uncounted_wait(t) as waited_from
     ), counted as (
         insert into activity (endpoint_id, happened_at, amount, queue, counter, claimed_at, waited_from)
         select v_endpoint.id, v_now, count(*), d.queue, 'completed', d.claimed_at,
                d.claimed_at - avg(d.claimed_at - d.waited_from)
         from done d group by d.queue, d.claimed_at, d.waited_from is null
     )
-    select count(*), array_agg(d.position) into v_count, v_done from done d;
-    perform reopen_queues(v_endpoint);
+    select array_agg(d.id) into v_done from done d;
+    perform notify_reopened_queues(v_endpoint);
 
+    if cardinality(v_done) = cardinality(p_ids) then
+        return query select unnest(p_ids), 'done';
+        return;
+    end if;
     return query
-    select g.id, case when v_count = cardinality(p_ids) or g.position = any (v_done) then 'done' else coalesce((
+    select g.id, case when g.id = any (v_done) then 'done' else coalesce((
         select case when t.status = 'done' and t.owner = p_owner and t.lease_token = g.token then 'done'
                     when t.queue = any (v_endpoint.queues) then 'conflict' end
         from todos t where t.endpoint_id = v_endpoint.id and t.id = g.id), 'not_found') end
-    from unnest(p_ids, p_lease_tokens) with ordinality g (id, token, position);
+    from unnest(p_ids, p_lease_tokens) g (id, token);
 end $$;
 
 comment on function switchboard.complete_batch is
@@ -159,7 +165,8 @@ create or replace function switchboard.fail(
     p_retry       boolean default true)
 returns switchboard.todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set plan_cache_mode = force_generic_plan
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set plan_cache_mode = force_generic_plan
 as $$
 declare
     v_endpoint endpoints   := find_endpoint(p_endpoint, 'fail', p_owner);
@@ -183,7 +190,7 @@ begin
     set status = case when v_retry_at is null then 'dead_letter' else 'retrying' end::todo_status,
         due_at = v_retry_at, finished_at = case when v_retry_at is null then v_now end, result = v_result
     where t.ctid = v_todo.row_id;
-    perform reopen_queues(v_endpoint);
+    perform notify_reopened_queues(v_endpoint);
     return read_todo(v_endpoint.id, null, p_id);
 end $$;
 
@@ -203,7 +210,8 @@ create or replace function switchboard.release(
     p_reason       text default null)
 returns switchboard.todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set plan_cache_mode = force_generic_plan
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set plan_cache_mode = force_generic_plan
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'release', p_owner);
@@ -230,18 +238,18 @@ begin
     else
         perform make_pending(v_endpoint, array[v_todo.row_id]);
     end if;
-    perform reopen_queues(v_endpoint);
+    perform notify_reopened_queues(v_endpoint);
     return read_todo(v_endpoint.id, null, p_id);
 end $$;
 
 comment on function switchboard.release is
-'Gives back a todo that you claimed and returns it. It goes to the head of its queue, now or at p_available_at.
+'Gives back a todo that you claimed and returns it. It can be claimed again now, or from p_available_at.
 The first 20 releases of a todo do not count as attempts. p_reason: kept in the history, cut to 500 characters.
 Errors: invalid_argument, not_found, conflict (not claimed by you).';
 
 
 -- Handles locked todos whose time has come. An expired lease ends its attempt; retries and scheduled todos just start.
-create or replace function switchboard_private.requeue_due(p_endpoint endpoints, p_rows tid[]) returns void
+create or replace function switchboard_private.move_due_rows(p_endpoint endpoints, p_rows tid[]) returns void
 language plpgsql
 as $$
 declare
@@ -251,7 +259,7 @@ begin
         perform record_attempts(p_rows, 'expired', switchboard_private.now());
         perform make_dead_letters(v_exhausted, 'the lease of the last attempt expired');
         perform make_pending(p_endpoint, array(select r from unnest(p_rows) r where r <> all (v_exhausted)));
-        perform reopen_queues(p_endpoint);
+        perform notify_reopened_queues(p_endpoint);
     end if;
 end $$;
 
@@ -276,7 +284,7 @@ begin
     insert into activity (endpoint_id, happened_at, amount, queue, counter, claimed_at, waited_from)
     values (p_endpoint.id, v_todo.finished_at, 1, v_todo.queue, 'completed', v_todo.claimed_at, uncounted_wait(v_todo));
     if v_todo.queue = any (p_endpoint.limited_queues) then
-        perform reopen_queues(p_endpoint);
+        perform notify_reopened_queues(p_endpoint);
     end if;
     return v_todo;
 end $$;
@@ -287,7 +295,7 @@ returns boolean
 language sql immutable
 as $$
     select p_todo.status = 'claimed' and p_todo.owner = p_owner
-       and (p_todo.lease_token = nullif(p_lease_token, '')) is not false
+       and p_todo.lease_token = coalesce(nullif(p_lease_token, ''), p_todo.lease_token)  -- the token is optional
 $$;
 
 

@@ -14,7 +14,7 @@ create or replace function switchboard.create_todo(
     p_available_at    timestamptz default null)
 returns switchboard.created_todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set plan_cache_mode = force_generic_plan
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'create_todo');
@@ -35,7 +35,7 @@ Errors: invalid_argument, too_large, forbidden (queue), not_found, conflict (end
 create or replace function switchboard.create_todos(p_endpoint text, p_todos jsonb)
 returns table (id uuid, created boolean)
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set plan_cache_mode = force_generic_plan
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'create_todo');
@@ -53,7 +53,7 @@ begin
         v_ids[v_index] := (find_or_insert_todo(v_todos[v_index])).id;
     end loop;
 
-    perform count_activity(v_endpoint.id, t.queue, 'created', count(*)::integer),
+    perform record_activity(v_endpoint.id, t.queue, 'created', count(*)::integer),
             notify_ready(v_endpoint, t.queue, array_agg(t.id) filter (where t.status = 'pending'), 'created')
     from unnest(v_todos) with ordinality t
     where t.id = v_ids[t.ordinality]
@@ -79,16 +79,24 @@ as $$
 declare
     v_todo todos;
 begin
-    if (p_endpoint.active_until > p_now and p_queue = any (p_endpoint.queues) and btrim(p_title) <> '') is not true then
-        perform check_active(p_endpoint), check_queue(p_endpoint, p_queue), raise_invalid('title', 'is required');
+    if (p_endpoint.active_until > p_now and p_queue = any (p_endpoint.queues)) is not true then
+        perform check_active(p_endpoint);
+        perform check_queue(p_endpoint, p_queue);
+    elsif p_title is null or btrim(p_title) = '' then
+        perform raise_invalid('title', 'is required');
     elsif p_max_attempts not between 1 and 100 then
         perform raise_invalid('max_attempts', 'must be between 1 and 100');
-    elsif octet_length(p_idempotency_key) > 512 then
-        perform raise_invalid('idempotency_key', 'must be at most 512 bytes long');
-    elsif length(p_kind) > 128 or length(p_source) > 128 then
-        perform check_length('kind', p_kind, 128), check_length('source', p_source, 128);
-    elsif p_assignee <> '' and p_assignee <> all (p_endpoint.assignees) then
-        perform raise_invalid('assignee', 'must be the endpoint''s slug, a login bound to it, or its owner''s name');
+    elsif coalesce(p_idempotency_key, p_kind, p_source, p_assignee) is not null then
+        if octet_length(p_idempotency_key) > 512 then
+            perform raise_invalid('idempotency_key', 'must be at most 512 bytes long');
+        elsif length(p_kind) > 128 or length(p_source) > 128 then
+            perform check_length('kind', p_kind, 128), check_length('source', p_source, 128);
+        elsif p_assignee <> '' and p_assignee <> all (p_endpoint.assignees) then
+            perform raise_invalid('assignee', 'must be the endpoint''s slug, its owner''s name or a bound login');
+        end if;
+        v_todo.idempotency_key := nullif(p_idempotency_key, '');
+        v_todo.kind            := nullif(p_kind, '');
+        v_todo.source          := nullif(p_source, '');
     end if;
 
     v_todo.endpoint_id     := p_endpoint.id;
@@ -104,10 +112,7 @@ begin
     v_todo.max_attempts    := coalesce(p_max_attempts, 5);
     v_todo.queue           := p_queue;
     v_todo.assignee        := coalesce(p_assignee, '');
-    v_todo.idempotency_key := nullif(p_idempotency_key, '');
     v_todo.trust_mode      := p_trust_mode;
-    v_todo.kind            := nullif(p_kind, '');
-    v_todo.source          := nullif(p_source, '');
     v_todo.title           := shorten(p_title, 500);
     v_todo.payload         := checked_json('payload', coalesce(p_payload, '{}'));
     if p_available_at > p_now then
@@ -177,12 +182,12 @@ declare
     v_result switchboard.created_todo;
 begin
     if p_todo.idempotency_key is null then
-        insert into todos as t values (p_todo.*) returning (as_todo(t)).*, true into v_result;
+        insert into todos as t select * from unnest(array[p_todo]) returning (as_todo(t)).*, true into v_result;
     else
         v_result := find_or_insert_todo(p_todo);
     end if;
     if v_result.created then
-        perform count_activity(p_endpoint.id, p_todo.queue, 'created'),
+        perform record_activity(p_endpoint.id, p_todo.queue, 'created'),
                 notify_ready(p_endpoint, p_todo.queue,
                              case when p_todo.status = 'pending' then array[p_todo.id] end, 'created');
     elsif v_result.queue <> all (p_endpoint.queues) and p_todo.event_id is null then
@@ -212,11 +217,9 @@ begin
 end $$;
 
 
--- BETWEEN and ORDER BY keep the planner on todos_live_key. On an empty table, the primary key looks just as cheap.
 create or replace function switchboard_private.live_todo(p_endpoint_id uuid, p_key text) returns setof todos
 language sql stable
 as $$
     select * from todos t
-    where t.endpoint_id = p_endpoint_id and t.idempotency_key between p_key and p_key and t.finished_at is null
-    order by t.idempotency_key limit 1
+    where t.endpoint_id = p_endpoint_id and t.idempotency_key = p_key and t.finished_at is null
 $$;

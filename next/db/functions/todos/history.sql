@@ -46,7 +46,7 @@ begin
 end $$;
 
 
--- Records that an operator ended the last attempt. Without its token, the worker's own call is not taken for a repeat.
+-- Records that an operator ended the last attempt. Clears the lease token, so that the worker gets a conflict.
 create or replace function switchboard_private.mark_overridden(p_endpoint_id uuid, p_id uuid) returns void
 language sql
 as $$

@@ -76,44 +76,55 @@ begin
 end $$;
 
 
--- Planned for each call, because the best index depends on the filters. There is one branch per partial index.
+-- Planned for each call, because the best index depends on the filters. Each branch matches a partial index.
 create or replace function switchboard_private.read_todos(
     p_endpoint_id uuid, p_queues text[], p_state text, p_limit integer, p_before uuid)
 returns setof switchboard.todo
 language plpgsql
-set plan_cache_mode = force_custom_plan
+set plan_cache_mode = force_custom_plan set enable_bitmapscan = off
 as $$
 declare
-    v_due      todo_status := case p_state when 'pending' then 'scheduled' when 'claimed' then 'claimed'
-                                           when 'failed' then 'retrying' end;
-    v_finished todo_status := case p_state when 'done' then 'done' when 'failed' then 'dead_letter' end;
+    v_statuses todo_status[] := case p_state
+        when 'pending' then '{pending,scheduled}' when 'claimed' then '{claimed}' when 'done' then '{done}'
+        when 'failed' then '{retrying,dead_letter}' else enum_range(null::todo_status) end;
 begin
     return query
     with matching as not materialized (
-        select t.ctid as row_id, t.id, t.status, t.due_at, t.finished_at from todos t
+        select t.id, t.status, t.due_at, t.finished_at from todos t
         where t.endpoint_id = p_endpoint_id and (p_queues is null or t.queue = any (p_queues))
           and (p_before is null or t.id < p_before))
     select (as_todo(t)).* from todos t
-    where t.ctid = any (array(
-        (select row_id from matching where p_state is null order by id desc limit p_limit)
+    where t.id = any (array(
+        (select id from matching where 'pending' = any (v_statuses) and status = 'pending'
+         order by id desc limit p_limit)
         union all
-        (select row_id from matching where p_state = 'pending' and status = 'pending' order by id desc limit p_limit)
+        (select id from matching where status = any (v_statuses) and due_at is not null
+         order by id desc limit p_limit)
         union all
-        (select row_id from matching where status = v_due and due_at is not null order by id desc limit p_limit)
+        -- With a plain = and ORDER BY id, the planner may read the primary key through all newer todos.
+        (select id from matching
+         where 'done' = any (v_statuses) and status between 'done' and 'done' and finished_at is not null
+         order by status desc, id desc limit p_limit)
         union all
-        (select row_id from matching where status = v_finished and finished_at is not null
-         order by id desc limit p_limit)))
-    order by t.id desc limit p_limit;
+        (select id from matching
+         where 'dead_letter' = any (v_statuses) and status between 'dead_letter' and 'dead_letter'
+           and finished_at is not null
+         order by status desc, id desc limit p_limit)
+        order by id desc limit p_limit))
+    order by t.id desc;
 end $$;
 
 
 -- A queue in claim order, for one assignee ('' for unassigned todos). Inlined into its callers, which add a LIMIT.
 create or replace function switchboard_private.pending_todos(
     p_endpoint_id uuid, p_queue text, p_assignee text, p_from timestamptz default '-infinity')
-returns table (row_id tid, id uuid, created_at timestamptz, queued_at timestamptz, claims integer, trust_mode text)
+returns table (row_id tid, id uuid, created_at timestamptz, queued_at timestamptz, claims integer, trust_mode text,
+               waiting_since timestamptz)
 language sql stable
 as $$
-    select t.ctid, t.id, t.created_at, t.queued_at, t.claims, t.trust_mode from todos t
+    select t.ctid, t.id, t.created_at, t.queued_at, t.claims, t.trust_mode,
+           case when t.claims = 0 then t.pending_since else t.created_at end  -- not counting the time before its start
+    from todos t
     where t.endpoint_id = p_endpoint_id and t.assignee = p_assignee and t.queue = p_queue and t.status = 'pending'
       and t.queued_at >= p_from
     order by t.queued_at

@@ -23,7 +23,7 @@ end $$;
 
 comment on function switchboard.retry is
 'Makes a failed todo pending now, with all of its attempts available again, and returns it. Its history is kept.
-Errors: not_found, conflict (not failed, a live todo has its idempotency key, or the endpoint is not active). SPEC-0003.';
+Errors: not_found, conflict (not failed, its idempotency key is in use, or the endpoint is not active). SPEC-0003.';
 
 
 create or replace function switchboard.retry_failed(p_endpoint text, p_queue text) returns integer
@@ -78,19 +78,19 @@ declare
         select due.ctid from unnest(p_statuses) s, lateral (
             select t.ctid from todos t
             where t.endpoint_id = p_endpoint.id and t.status = s and t.due_at between p_from and v_now
-              and (t.queue = any (p_queues)) is not false
+              and (p_queues is null or t.queue = any (p_queues))
             order by t.due_at limit p_limit
             for no key update skip locked) due);
 begin
     if cardinality(v_rows) > 0 then
-        perform requeue_due(p_endpoint, v_rows);
+        perform move_due_rows(p_endpoint, v_rows);
     end if;
     return cardinality(v_rows);
 end $$;
 
 
--- Makes locked todos pending and sends their notifications. A todo keeps its old position unless the queue has moved
--- past it. In that case it goes to the head of the queue, because its old position may be below the scan hint.
+-- Makes locked todos pending and sends their notifications. A todo gets its old position back. If that is below the
+-- scan hint, it goes to the hint, which is the head of the queue.
 create or replace function switchboard_private.make_pending(
     p_endpoint endpoints, p_rows tid[], p_reset_attempts boolean default false, p_reason text default 'requeued')
 returns void
@@ -99,30 +99,25 @@ as $$
 declare
     v_now   timestamptz := switchboard_private.now();
     v_hints scan_hints  := newest_hints(p_endpoint.id);
-    v_queue text;
-    v_head  timestamptz;
-    v_ids   uuid[];
+    v_queue record;
 begin
-    for v_queue in select distinct t.queue from todos t where t.ctid = any (p_rows) loop
-        v_head := greatest(pending_from(v_hints, v_queue), coalesce(
-            (select p.queued_at - interval '1 microsecond'
-             from pending_todos(p_endpoint.id, v_queue, '', pending_from(v_hints, v_queue)) p limit 1),
-            v_now - cardinality(p_rows) * interval '1 microsecond'));
-
+    for v_queue in
         with moved as (
             update todos t
             set status = 'pending', pending_since = v_now,
-                queued_at = case when t.assignee <> '' then t.queued_at  -- assigned todos have no scan hint
-                                 else greatest(t.queued_at, v_head + (r.position - 1) * interval '1 microsecond') end,
+                -- Only 100 todos share a position, so that the hint can advance through a large number of them.
+                queued_at = greatest(t.queued_at,
+                                     pending_from(v_hints, t.queue) + r.position / 100 * interval '1 microsecond'),
                 attempt = case when p_reset_attempts then 0 else t.attempt end,
                 releases = case when p_reset_attempts then 0 else t.releases end,
                 claimed_at = null, due_at = null, finished_at = null, owner = null, lease_token = null,
                 progress = null, result = null
             from unnest(p_rows) with ordinality r (row_id, position)
-            where t.ctid = r.row_id and t.queue = v_queue
-            returning t.id)
-        select array_agg(id) into v_ids from moved;
-        perform notify_ready(p_endpoint, v_queue, v_ids, p_reason);
+            where t.ctid = r.row_id
+            returning t.queue, t.id)
+        select queue as name, array_agg(id) as ids from moved group by queue
+    loop
+        perform notify_ready(p_endpoint, v_queue.name, v_queue.ids, p_reason);
     end loop;
 end $$;
 

@@ -44,40 +44,49 @@ begin
     if p_hints.set_at < date_trunc('second', switchboard_private.now()) then
         p_hints := earlier_hints(p_endpoint.id, p_hints.set_at);
     end if;
-    perform insert_hints(p_endpoint, p_hints, interval '0.1 seconds');
+    p_hints := compute_hints(p_endpoint, p_hints);
+    insert into scan_hints values (p_hints.*);
 end $$;
 
 
--- For maintenance: replaces all hints of an endpoint by looking from the beginning.
+-- For maintenance: replaces all hints of an endpoint by looking from the beginning. It never moves a queue's hint
+-- forward, because another job may be putting todos back at that hint right now.
 create or replace function switchboard_private.reset_hints(p_endpoint endpoints) returns integer
 language plpgsql
 as $$
+declare
+    v_old scan_hints := newest_hints(p_endpoint.id);
+    v_new scan_hints := compute_hints(p_endpoint, null);
 begin
+    v_new.due_from := v_new.due_from - interval '10 seconds';  -- there will be no earlier hints to fall back on
+    v_new.pending_from := coalesce((
+        select jsonb_object_agg(key, least(value, v_new.pending_from->key)) from jsonb_each(v_old.pending_from)
+        where key = any (p_endpoint.queues)), '{}');
     delete from scan_hints h where h.endpoint_id = p_endpoint.id;
-    perform insert_hints(p_endpoint, null, interval '10 seconds');
+    insert into scan_hints values (v_new.*);
     return 1;
 end $$;
 
 
--- Finds the first todos at or after p_from. The new hints stay p_margin behind the clock, for open transactions, and
+-- Finds the first todos at or after p_from. The new hints stay a little behind the clock, for open transactions, and
 -- one microsecond before the first todo, so that a todo that comes back can go ahead of it.
-create or replace function switchboard_private.insert_hints(p_endpoint endpoints, p_from scan_hints, p_margin interval)
-returns void
+create or replace function switchboard_private.compute_hints(p_endpoint endpoints, p_from scan_hints)
+returns scan_hints
 language plpgsql
 as $$
 declare
-    v_now timestamptz := switchboard_private.now();
+    v_now    timestamptz := switchboard_private.now();
+    v_latest timestamptz := v_now - interval '0.1 seconds';
 begin
-    insert into scan_hints (endpoint_id, set_at, due_from, pending_from)
-    values (p_endpoint.id, v_now,
-        (select least(min(first.due_at), v_now - p_margin)
+    return row(p_endpoint.id, v_now,
+        (select least(min(first.due_at), v_latest)
          from unnest('{claimed,retrying,scheduled}'::todo_status[]) s,
          lateral (select t.due_at from todos t
                   where t.endpoint_id = p_endpoint.id and t.status = s
                     and t.due_at between coalesce(p_from.due_from, '-infinity') and v_now
                   order by t.due_at limit 1) first),
-        (select jsonb_object_agg(q, (extract(epoch from least(first.queued_at, v_now - p_margin)) * 1e6)::bigint - 1)
+        (select jsonb_object_agg(q, (extract(epoch from least(first.queued_at, v_latest)) * 1e6)::bigint - 1)
          from unnest(p_endpoint.queues) q
          left join lateral (select t.queued_at from pending_todos(p_endpoint.id, q, '', pending_from(p_from, q)) t
-                            limit 1) first on true));
+                            limit 1) first on true))::scan_hints;
 end $$;

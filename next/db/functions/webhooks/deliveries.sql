@@ -16,7 +16,7 @@ the previous secret follows the current one.';
 
 
 create or replace function switchboard.receive_delivery(
-    p_token text, p_body bytea, p_headers jsonb, p_document text default null)
+    p_token text, p_body bytea, p_headers jsonb, p_form_json text default null)
 returns jsonb
 language plpgsql security definer
 set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
@@ -37,7 +37,7 @@ begin
     v_event.received_at := switchboard_private.now();
     v_event.headers     := p_headers;
     v_event.body        := p_body;
-    v_event.document    := p_document;
+    v_event.form_json   := p_form_json;
     v_json              := parse_body(v_event);
     v_event.delivery_id := find_delivery_id(v_event, v_json);
     v_event.event_type  := find_event_type(v_event, v_json);
@@ -64,7 +64,7 @@ end $$;
 comment on function switchboard.receive_delivery is
 'For the server: stores a delivery whose signature it has checked, and creates a todo for each target endpoint.
 Returns {todos, created, verified, trust_mode}, or {challenge} for Slack. p_headers: lowercase names, without secrets.
-p_document: the JSON inside a form-encoded body. Errors: not_found, unavailable (no active target).';
+p_form_json: the JSON inside a form-encoded body. Errors: not_found, unavailable (no active target).';
 
 
 create or replace function switchboard.refuse_delivery(p_token text, p_reason text) returns void
@@ -165,7 +165,7 @@ create or replace function switchboard_private.parse_body(p_event events) return
 language plpgsql stable
 as $$
 begin
-    return ltrim(coalesce(p_event.document, parse_utf8(p_event.body)), E'\uFEFF')::jsonb;
+    return ltrim(coalesce(p_event.form_json, parse_utf8(p_event.body)), E'\uFEFF')::jsonb;
 exception when data_exception or program_limit_exceeded then
     return null;
 end $$;

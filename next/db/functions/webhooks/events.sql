@@ -29,10 +29,10 @@ declare
     v_text  text;
 begin
     -- An agent may read an event only if it may read the event's todo.
-    select e.* into v_event from event_by_id((p_request.endpoint).id, p_request.id) e
-    where visible_queues(p_request) is null
-       or (select t.queue from todos t where t.endpoint_id = e.endpoint_id and t.id = e.todo_id)
-          = any (visible_queues(p_request));
+    select e.* into v_event from events e
+    where e.endpoint_id = (p_request.endpoint).id and e.id = p_request.id
+      and (visible_queues(p_request) is null
+           or (select t.queue from todos t where t.id = e.todo_id) = any (visible_queues(p_request)));
     if not found then
         perform raise_not_found('event');
     end if;
@@ -60,16 +60,9 @@ begin
         update events e set todo_id = v_todo.id where e.endpoint_id = v_event.endpoint_id and e.id = v_event.id;
     end if;
     perform write_audit(p_request, v_event.id::text);
-    return todo_answer(read_todo(v_event.endpoint_id, null, v_todo.id)) || jsonb_build_object('created', v_todo.created);
+    return todo_answer(read_todo(v_event.endpoint_id, null, v_todo.id))
+        || jsonb_build_object('created', v_todo.created);
 end $$;
-
-
--- BETWEEN and ORDER BY keep the planner on the primary key. On an empty table, events_delivery looks just as cheap.
-create or replace function switchboard_private.event_by_id(p_endpoint_id uuid, p_id uuid) returns setof events
-language sql stable
-as $$
-    select * from events e where e.endpoint_id = p_endpoint_id and e.id between p_id and p_id order by e.id limit 1
-$$;
 
 
 create or replace function switchboard_private.event_json(p_event events) returns jsonb

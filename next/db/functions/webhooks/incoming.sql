@@ -14,13 +14,13 @@ begin
     if v_type = 'open' and (p_request.caller).role = 'agent' then
         perform raise_error('forbidden', 'only the endpoint''s owner can create an open webhook; use generic instead');
     elsif (select count(*) from webhooks w where w.endpoint_id = v_endpoint.id) >= v_endpoint.max_webhooks then
-        perform raise_error('limit_exceeded', 'this endpoint cannot have more webhooks; delete one or raise max_webhooks');
+        perform raise_error('limit_exceeded', 'there are too many webhooks; delete one or raise max_webhooks');
     end if;
 
     insert into webhooks (endpoint_id, source_type, queue, dedupe_hours, token_digest, encrypted_secret, created_at)
     values (v_endpoint.id, v_type, p_request.arguments->>'queue',
             coalesce((p_request.arguments->'dedupe_hours')::integer, 0), hash_token(v_token),
-            case when sender_trust(v_type) = 'signed' then required_secret(p_request) end, switchboard_private.now())
+            webhook_secret(p_request, v_type), switchboard_private.now())
     returning * into v_webhook;
     perform write_audit(p_request, v_webhook.id::text, null, webhook_json(v_webhook));
     return jsonb_build_object('webhook', webhook_json(v_webhook), 'path', '/webhooks/w/' || v_token)
@@ -56,12 +56,13 @@ as $$
 declare
     v_webhook webhooks    := lock_webhook(p_request);
     v_until   timestamptz := switchboard_private.now() + interval '24 hours';
+    v_secret  bytea       := webhook_secret(p_request, v_webhook.source_type);
     v_token   text        := new_token();
 begin
     perform write_audit(p_request, v_webhook.id::text);
-    if sender_trust(v_webhook.source_type) = 'signed' then
+    if v_secret is not null then
         update webhooks w
-        set encrypted_secret = required_secret(p_request), previous_secret = w.encrypted_secret, previous_until = v_until
+        set encrypted_secret = v_secret, previous_secret = w.encrypted_secret, previous_until = v_until
         where w.endpoint_id = v_webhook.endpoint_id and w.id = v_webhook.id;
         return jsonb_build_object('webhook', webhook_json(v_webhook), 'signing_secret', null);
     end if;
@@ -161,3 +162,17 @@ as $$
         'source_type', p_webhook.source_type, 'trust_mode', sender_trust(p_webhook.source_type),
         'quarantine', p_webhook.quarantine, 'dedupe_hours', p_webhook.dedupe_hours, 'created_at', p_webhook.created_at)
 $$;
+
+
+-- The encrypted secret of a request, or null for a sender that does not sign.
+create or replace function switchboard_private.webhook_secret(p_request request, p_source_type text) returns bytea
+language plpgsql
+as $$
+begin
+    if sender_trust(p_source_type) = 'signed' then
+        return required_secret(p_request);
+    elsif p_request.arguments ? 'signing_secret' then
+        perform raise_invalid('signing_secret', 'must be left out: generic and open webhooks do not check signatures');
+    end if;
+    return null;
+end $$;

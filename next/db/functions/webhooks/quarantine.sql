@@ -19,22 +19,3 @@ begin
     perform make_pending(v_endpoint, array[v_row], p_reason => 'created'), write_audit(p_request, p_request.id::text);
     return todo_answer(read_todo(v_endpoint.id, null, p_request.id));
 end $$;
-
-
--- Works outside quarantine, too.
-create or replace function switchboard_private.op_discard(p_request request) returns jsonb
-language plpgsql
-as $$
-declare
-    v_row tid;
-begin
-    select t.ctid into v_row from todos t
-    where t.endpoint_id = (p_request.endpoint).id and t.id = p_request.id
-      and t.status in ('pending', 'scheduled', 'retrying')
-    for no key update;
-    if not found then
-        perform raise_error('conflict', 'only a pending or retrying todo can be discarded');
-    end if;
-    perform make_dead_letters(array[v_row], 'discarded'), write_audit(p_request, p_request.id::text);
-    return todo_answer(read_todo((p_request.endpoint).id, null, p_request.id));
-end $$;

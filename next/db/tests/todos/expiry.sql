@@ -38,5 +38,5 @@ select is(reap_expired(), 0, 'nothing is left to expire');
 select add_todos('1 2 3 4 5', 'reviews');
 select claim_next('agent', 'w', '{reviews}', seconds) from generate_series(1, 3) seconds;
 select advance_clock('5 seconds'), reap_expired();
-select expect('todos that come back together keep their order, and only the head of the queue may come between them',
-    $$ select title from claim_next('agent', 'w', '{reviews}', p_limit => 5) where title <> '4' $$, '1; 2; 3; 5');
+select expect('todos that come back together keep their order',
+    $$ select title from claim_next('agent', 'w', '{reviews}', p_limit => 5) $$, '1; 2; 3; 4; 5');

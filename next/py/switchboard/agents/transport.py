@@ -31,7 +31,7 @@ class McpTransport:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         request = Request(scope, receive)
         request.state.caller = caller = await self._authenticate(request)
-        self._limits.count_request(caller.endpoint_id)
+        self._limits.limit_requests(caller.endpoint_id)
         revision = request.headers.get("mcp-protocol-version")
         if caller.channels and revision is not None and revision not in HANDSHAKE_PROTOCOL_VERSIONS:
             response = refuse_revision(revision, await read_body(request, MAX_BODY_BYTES))
@@ -44,7 +44,7 @@ class McpTransport:
         slug = request.path_params["slug"]
         if scheme.lower() == "bearer" and (caller := await self._operations.authenticate(credential.strip(), slug)):
             return caller
-        self._limits.count_failure(request)
+        self._limits.limit_failures(request)
         raise ApiError("unauthenticated", "Send this endpoint's credential as Authorization: Bearer <credential>.")
 
 

@@ -47,6 +47,7 @@ def migrate(database_url: str) -> None:
         with connection.transaction():
             connection.execute(TAKE_LOCK)
             retry(lambda: apply_migrations(database_url), LOCK_ERRORS)
+            connection.add_notice_handler(lambda notice: log.warning("%s", notice.message_primary))
             connection.execute((DB / "cron.sql").read_bytes())
 
 

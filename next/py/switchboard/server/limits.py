@@ -36,10 +36,10 @@ class RateLimits:
         self._requests = TokenBuckets(requests_per_second)
         self._failures = TokenBuckets(FAILURES_PER_SECOND)
 
-    def count_request(self, endpoint_or_webhook_id: str) -> None:
+    def limit_requests(self, endpoint_or_webhook_id: str) -> None:
         self._requests.take(endpoint_or_webhook_id)
 
-    def count_failure(self, request: Request) -> None:
+    def limit_failures(self, request: Request) -> None:
         self._failures.take(request.client.host if request.client else "")
 
 

@@ -35,11 +35,11 @@ class IncomingWebhooks:
         try:
             verify(source_type, delivery, secrets)
         except VerificationError as reason:
-            self.limits.count_failure(request)
+            self.limits.limit_failures(request)
             log.info("Refused a delivery to webhook %s: %s", webhook_id, reason)
             await self.database.rows("select switchboard.refuse_delivery(%s, %s)", token, str(reason))
             raise ApiError("unauthenticated", "The delivery could not be verified.") from None
-        self.limits.count_request(webhook_id)
+        self.limits.limit_requests(webhook_id)
         answer = await self.database.value(
             "select switchboard.receive_delivery(%s, %s, %s, %s)",
             token,
@@ -52,7 +52,7 @@ class IncomingWebhooks:
     async def _find_webhook(self, request: Request, token: str) -> tuple[str, str, list[str]]:
         query = "select id::text, source_type, encrypted_secrets from switchboard.find_webhook(%s)"
         if "\0" in token or not (rows := await self.database.rows(query, token)):
-            self.limits.count_failure(request)
+            self.limits.limit_failures(request)
             raise ApiError("not_found", "No webhook has this URL.")
         webhook_id, source_type, encrypted_secrets = rows[0]
         secrets = [self.keyring.decrypt(encrypted) for encrypted in encrypted_secrets or []]

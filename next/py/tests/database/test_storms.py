@@ -1,6 +1,5 @@
 """Many sessions at once. An unexpected error in any of them, such as a deadlock, fails the test."""
 
-import os
 import random
 from collections import Counter
 from collections.abc import Callable
@@ -15,7 +14,7 @@ from psycopg.types.json import Jsonb
 
 from .support import JOBS, Connect, Session
 
-ROUNDS = int(os.environ.get("TEST_ROUNDS", 50))  # The full size is 200.
+ROUNDS = 200
 
 
 def race(sessions: list[Session], work: Callable[[Session], list]) -> list:

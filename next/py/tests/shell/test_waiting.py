@@ -35,10 +35,12 @@ def test_a_new_todo_ends_the_wait_and_waiting_holds_no_connection(admin, start_s
     assert answer.result(10)["todo"]["id"] == created["id"]
 
 
-def test_a_todo_without_a_notification_is_found_by_polling(admin, agent, base_url, threads, monkeypatch):
+def test_a_todo_without_a_notification_is_found_by_polling(admin, agent, threads, monkeypatch):
     monkeypatch.setattr(waiting, "POLL_SECONDS", 0.2)
     answer = start_waiting(admin, agent, threads)
-    admin.create_open_webhook(base_url).deliver()
+    admin.column("""
+        select switchboard.create_todo(endpoint, queue, 'Later', p_available_at => clock_timestamp() + '0.5 seconds')
+        from switchboard.queues""")
     assert not answer.result(10)["empty"]
 
 

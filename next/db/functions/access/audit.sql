@@ -1,0 +1,28 @@
+-- The audit log records who changed endpoints, tokens, budgets, webhooks and hooks, and who overrode a worker.
+
+create or replace function switchboard_private.op_list_audit(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('audit', array(
+        select to_jsonb(a) from audit_log a
+        where a.id < page_start(p_request)
+          and (a.endpoint_id = any (p_request.endpoint_ids)
+               or (a.endpoint_id is null and not p_request.arguments ? 'endpoint'
+                   and ((p_request.caller).role = 'administrator' or a.human_id = (p_request.caller).human_id)))
+        order by a.id desc limit page_size(p_request)))
+$$;
+
+
+-- Pass p_human_id if the request has no endpoint.
+create or replace function switchboard_private.write_audit(
+    p_request request, p_subject text, p_before jsonb default null, p_after jsonb default null,
+    p_human_id uuid default null)
+returns void
+language sql
+as $$
+    insert into audit_log (id, human_id, endpoint_id, created_at, actor, operation, subject, before, after)
+    select new_id(at), coalesce(p_human_id, (p_request.endpoint).human_id), (p_request.endpoint).id, at,
+           (p_request.caller).role || ':' || (p_request.caller).name, p_request.operation, p_subject,
+           nullif(p_before, '{}'), nullif(p_after, '{}')
+    from switchboard_private.now() at
+$$;
