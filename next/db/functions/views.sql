@@ -1,26 +1,50 @@
 -- Views for people in psql. A bound login sees the granted queues of its endpoint; the other roles see everything.
+--
+-- OFFSET 0 keeps the reader's conditions out of a subquery. Without it, PostgreSQL may test them on the rows of other
+-- endpoints, and the row counts of EXPLAIN ANALYZE would reveal their content. Readers who see everything get a branch
+-- without it, so that their conditions can use indexes.
 
-create or replace view switchboard_private.visible_endpoints as
+create or replace view switchboard_private.reader as
+select pg_has_role(session_user, 'switchboard_app', 'member')
+    or pg_has_role(session_user, 'switchboard_readonly', 'member') as sees_all;
+
+
+create or replace view switchboard_private.visible_endpoints with (security_barrier) as
 select e.id, e.slug, e.queues, e.operations, reader.sees_all
-from endpoints e,
-     (select pg_has_role(session_user, 'switchboard_app', 'member')
-          or pg_has_role(session_user, 'switchboard_readonly', 'member')) reader (sees_all)
+from endpoints e, reader
 where reader.sees_all
    or (e.id = (select b.endpoint_id from bound_logins b
                where b.login = session_user and pg_get_userbyid(b.login_role) = b.login)
-       and e.active_until > (select switchboard_private.now()));
+       and e.active_until > (select switchboard_private.now()))
+offset 0;
+
+
+create or replace view switchboard_private.visible_todos as
+select e.slug, t.status, (as_todo(t)).* from reader, endpoints e join todos t on t.endpoint_id = e.id
+where reader.sees_all
+union all
+(select e.slug, t.status, (as_todo(t)).* from reader, visible_endpoints e join todos t on t.endpoint_id = e.id
+ where not reader.sees_all and t.queue = any (e.queues) and 'list_todos' = any (e.operations)
+ offset 0);
+
+
+create or replace view switchboard_private.visible_events as
+select e.slug, v.* from reader, endpoints e join events v on v.endpoint_id = e.id where reader.sees_all
+union all
+(select e.slug, v.* from reader, visible_endpoints e join events v on v.endpoint_id = e.id
+ where not reader.sees_all and 'read_event' = any (e.operations)
+   and (select t.queue from todos t where t.id = v.todo_id) = any (e.queues)
+ offset 0);
 
 
 create or replace view switchboard.todos with (security_barrier) as
-select t.id, e.slug as endpoint, t.queue, (as_todo(t)).state, t.status::text, t.title, t.attempt, t.max_attempts,
-       t.owner, (as_todo(t)).assignee, t.kind, t.source, t.trust_mode, t.idempotency_key, t.created_at,
-       (as_todo(t)).available_at, t.claimed_at, (as_todo(t)).lease_expires_at, (as_todo(t)).next_retry_at,
-       t.finished_at,
+select t.id, t.slug as endpoint, t.queue, t.state, t.status::text, t.title, t.attempt, t.max_attempts,
+       t.owner, t.assignee, t.kind, t.source, t.trust_mode, t.idempotency_key, t.created_at,
+       t.available_at, t.claimed_at, t.lease_expires_at, t.next_retry_at, t.finished_at,
        (select max(r.last_rung_at) from doorbell_rings r
         where r.endpoint_id = t.endpoint_id and r.todo_id = t.id) as last_rung_at,
        t.progress, t.result, t.payload, t.event_id, t.endpoint_id
-from visible_endpoints e join todos t on t.endpoint_id = e.id
-where e.sees_all or (t.queue = any (e.queues) and 'list_todos' = any (e.operations));
+from visible_todos t;
 
 comment on view switchboard.todos is
 'One row per todo. state: pending, claimed, done or failed. status is more precise: it shows scheduled for a pending
@@ -28,9 +52,10 @@ todo with a start time, and retrying or dead_letter for a failed one.';
 
 
 create or replace view switchboard.attempts with (security_barrier) as
-select a.todo_id, t.endpoint, t.queue, a.number, a.owner, a.claimed_at, a.ended_at, a.outcome, a.progress, a.result,
-       a.endpoint_id
-from all_attempts a join switchboard.todos t on t.endpoint_id = a.endpoint_id and t.id = a.todo_id;
+select t.id as todo_id, t.slug as endpoint, t.queue, a.number, a.owner, a.claimed_at, a.ended_at, a.outcome,
+       a.progress, a.result, t.endpoint_id
+from visible_todos t,
+lateral (select * from all_attempts where endpoint_id = t.endpoint_id and todo_id = t.id offset 0) a;
 
 comment on view switchboard.attempts is
 'One row per ended attempt. outcome: done, failed, released, expired, overridden (by an operator) or revoked.';
@@ -62,11 +87,9 @@ comment on view switchboard.queues is
 
 
 create or replace view switchboard.events with (security_barrier) as
-select v.id, e.slug as endpoint, v.queue, v.received_at, v.source_type, v.event_type, v.delivery_id, v.webhook_id,
+select v.id, v.slug as endpoint, v.queue, v.received_at, v.source_type, v.event_type, v.delivery_id, v.webhook_id,
        v.todo_id, v.headers, v.body, v.endpoint_id
-from visible_endpoints e join events v on v.endpoint_id = e.id
-where e.sees_all or ('read_event' = any (e.operations)
-    and (select t.queue from todos t where t.endpoint_id = e.id and t.id = v.todo_id) = any (e.queues));
+from visible_events v;
 
 comment on view switchboard.events is 'One row per stored delivery of an incoming webhook and target endpoint.';
 
@@ -74,7 +97,7 @@ comment on view switchboard.events is 'One row per stored delivery of an incomin
 create or replace view switchboard.statistics with (security_barrier) as
 select e.slug as endpoint, s.queue, s.minute, s.created, s.claimed, s.completed, s.failed, s.expired, s.refused,
        s.seconds_waited, s.seconds_worked, s.endpoint_id
-from visible_endpoints e join queue_statistics s on s.endpoint_id = e.id
+from visible_endpoints e, lateral (select * from queue_statistics where endpoint_id = e.id offset 0) s
 where e.sees_all or s.queue = any (e.queues);
 
 comment on view switchboard.statistics is
@@ -84,7 +107,7 @@ that got nothing because of a budget. The seconds are sums over all claims and e
 
 create or replace view switchboard.totals with (security_barrier) as
 select e.slug as endpoint, t.queue, t.counter, t.total, t.last_at, t.endpoint_id
-from visible_endpoints e join queue_totals t on t.endpoint_id = e.id
+from visible_endpoints e, lateral (select * from queue_totals where endpoint_id = e.id offset 0) t
 where e.sees_all or t.queue = any (e.queues);
 
 comment on view switchboard.totals is

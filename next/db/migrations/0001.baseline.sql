@@ -267,6 +267,13 @@ create table events (
 );
 create index events_delivery on events (webhook_id, delivery_id, received_at);
 
+-- No samples of content in the planner's statistics: the estimates of EXPLAIN would reveal them to other endpoints.
+alter table todos alter title set statistics 0, alter payload set statistics 0, alter result set statistics 0,
+    alter progress set statistics 0, alter idempotency_key set statistics 0, alter owner set statistics 0,
+    alter kind set statistics 0, alter source set statistics 0;
+alter table attempts alter result set statistics 0, alter progress set statistics 0, alter owner set statistics 0;
+alter table events alter body set statistics 0, alter headers set statistics 0, alter delivery_id set statistics 0;
+
 create table refused_deliveries (
     endpoint_id uuid not null,
     id          uuid not null,

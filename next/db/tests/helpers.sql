@@ -138,3 +138,8 @@ language sql
 as $$
     select tap.is(concat_ws(': ', p_answer #>> '{error,code}', p_answer #>> '{error,field}'), p_error, p_description)
 $$;
+
+-- Claims do this at random.
+create function tests.advance_hints() returns void
+language sql set search_path = switchboard_private, pg_temp
+as $$ select advance_hints(e, null) from endpoints e $$;

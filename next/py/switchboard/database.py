@@ -7,6 +7,7 @@ import math
 import re
 from functools import partial
 from typing import Any
+from weakref import WeakValueDictionary
 
 import psycopg
 from psycopg import AsyncConnection
@@ -34,6 +35,7 @@ UNSTORABLE = {"22P05", "22P02", None}
 class Database:
     def __init__(self, url: str, pool_size: int, timeout_seconds: int = 10) -> None:
         self._timeout_seconds = timeout_seconds
+        self._shares: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
         self._parameters: dict[str, Any] = {
             **CONNECTION_DEFAULTS,
             **conninfo_to_dict(url, client_encoding="UTF8"),
@@ -62,6 +64,19 @@ class Database:
 
     async def value(self, query: QueryNoTemplate, *parameters: object) -> Any:
         return (await self.rows(query, *parameters))[0][0]
+
+    async def value_for(self, endpoint_id: str, query: QueryNoTemplate, *parameters: object) -> Any:
+        """Like value, but one endpoint gets at most half of the pool, so that its slow calls leave room for others."""
+        share = self._shares.setdefault(endpoint_id, asyncio.Semaphore(max(self.pool.max_size // 2, 1)))
+        try:
+            async with asyncio.timeout(POOL_WAIT_SECONDS):
+                await share.acquire()
+        except TimeoutError as error:
+            raise to_api_error(error) from None
+        try:
+            return await self.value(query, *parameters)
+        finally:
+            share.release()
 
     async def connect(self) -> AsyncConnection:
         """Open a connection outside the pool."""

@@ -46,8 +46,13 @@ class Operations:
         try:
             secret = take_signing_secret(arguments) if operation in caller.needs_secret else None
             encrypted = self.keyring.encrypt(secret) if secret else None
-            answer = await self.database.value(
-                "select switchboard.call(%s, %s, %s, %s)", caller.credential, operation, Jsonb(arguments), encrypted
+            answer = await self.database.value_for(
+                caller.endpoint_id,
+                "select switchboard.call(%s, %s, %s, %s)",
+                caller.credential,
+                operation,
+                Jsonb(arguments),
+                encrypted,
             )
         except ApiError as error:
             return error.body()

@@ -61,8 +61,8 @@ set search_path = switchboard_private, pg_temp
 as $$ select switchboard.run('revoke_endpoint', jsonb_build_object('endpoint', p_endpoint))->'endpoint' $$;
 
 comment on function switchboard.revoke_endpoint is
-'Revokes an endpoint permanently and returns it. Its credential and bound logins stop working at once. Its live todos
-become dead letters: the first 1,000 now, and the rest during maintenance. Errors: not_found.';
+'Revokes an endpoint permanently and returns it. Its credential, bound logins and webhooks stop working at once.
+Its live todos become dead letters: the first 1,000 now, and the rest during maintenance. Errors: not_found.';
 
 
 create or replace function switchboard_private.op_vend_endpoint(p_request request) returns jsonb
@@ -119,6 +119,7 @@ begin
     update endpoints e set revoked_at = coalesce(e.revoked_at, switchboard_private.now())
     where e.id = (p_request.endpoint).id returning * into v_endpoint;
     delete from credentials c where c.endpoint_id = v_endpoint.id;
+    update webhooks w set routes = '{}' where w.endpoint_id = v_endpoint.id;
     -- Only one batch, so that a large backlog cannot make the revocation time out.
     perform end_live_todos(v_endpoint, 1000), write_audit(p_request, null),
             pg_notify('switchboard_control', v_endpoint.id::text);

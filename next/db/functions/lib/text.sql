@@ -10,7 +10,8 @@ create or replace function switchboard_private.one_line(p_text text, p_length in
 language sql immutable
 as $$
     select shorten(
-        btrim(regexp_replace(p_text, E'[\\u0001-\\u0020\\u007F-\\u009F\\u2028-\\u202E\\u2066-\\u2069]+', ' ', 'g')),
+        btrim(regexp_replace(shorten(p_text, 4000),
+                             E'[\\u0001-\\u0020\\u007F-\\u009F\\u2028-\\u202E\\u2066-\\u2069]+', ' ', 'g')),
         p_length)
 $$;
 

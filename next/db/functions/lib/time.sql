@@ -4,7 +4,7 @@
 -- variable first, because a volatile function in WHERE cannot use an index. Tests replace it.
 create or replace function switchboard_private.now() returns timestamptz
 language sql
-as $$ select clock_timestamp() $$;
+as $$ select pg_catalog.clock_timestamp() $$;
 
 
 -- A version 7 UUID (RFC 9562): milliseconds, the version with the microseconds, and the variant with random bits.

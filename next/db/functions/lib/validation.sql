@@ -55,18 +55,21 @@ begin
         return p_value;
     end if;
 
-    if p_value = 'null' then
-        perform raise_invalid(p_field, 'must not be JSON null; leave it out instead');
-    elsif p_value @? 'strict $.**{64} ? (@.type() == "array" || @.type() == "object")' then
-        perform raise_invalid(p_field, 'must be nested at most 64 levels deep');
-    -- Numbers are checked before the size, because 1e131000 takes 131 kB as text.
-    elsif exists (select from jsonb_array_elements(
-                      jsonb_path_query_array(p_value, 'strict $.** ? (@.type() == "number")')) n
-                  where abs(n::numeric) >= 1e1000 or scale(n::numeric) > 1000) then
-        perform raise_invalid(p_field, 'must not contain a number of more than 1,000 digits');
-    elsif pg_column_size(p_value) > 2000000 or octet_length(p_value::text) > 262144 then
-        perform raise_error('too_large', p_field || ' must be at most 256 KiB; store it elsewhere and send a link',
-                            jsonb_build_object('field', p_field));
+    if pg_column_size(p_value) <= 2000000 then  -- anything larger is over the limit, and slow to examine
+        if p_value = 'null' then
+            perform raise_invalid(p_field, 'must not be JSON null; leave it out instead');
+        elsif p_value @? 'strict $.**{64} ? (@.type() == "array" || @.type() == "object")' then
+            perform raise_invalid(p_field, 'must be nested at most 64 levels deep');
+        -- Numbers are checked before the length of the text, because 1e131000 takes 131 kB as text.
+        elsif exists (select from jsonb_array_elements(
+                          jsonb_path_query_array(p_value, 'strict $.** ? (@.type() == "number")')) n
+                      where abs(n::numeric) >= 1e1000 or scale(n::numeric) > 1000) then
+            perform raise_invalid(p_field, 'must not contain a number of more than 1,000 digits');
+        elsif octet_length(p_value::text) <= 262144 then
+            return p_value;
+        end if;
     end if;
-    return p_value;
+    perform raise_error('too_large', p_field || ' must be at most 256 KiB; store it elsewhere and send a link',
+                        jsonb_build_object('field', p_field));
+    return null;
 end $$;

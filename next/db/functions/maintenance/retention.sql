@@ -45,7 +45,8 @@ language plpgsql
 set plan_cache_mode = force_custom_plan
 as $$
 declare
-    v_excess_id uuid;  -- the newest ended todo beyond retention_rows
+    v_excess_id uuid;         -- the newest ended todo beyond retention_rows
+    v_excess_at timestamptz;  -- when it ended; an older todo that ended later is kept
     v_last_id   uuid;
     v_ids       uuid[];
 begin
@@ -57,6 +58,7 @@ begin
             (select t.id from todos t where t.endpoint_id = p_endpoint.id and t.status = 'dead_letter'
                and t.finished_at is not null order by t.id desc)
             order by id desc offset p_endpoint.retention_rows limit 1);
+        v_excess_at := (select t.finished_at from todos t where t.id = v_excess_id);
     end if;
     v_last_id := greatest(v_excess_id, new_id(p_cutoff));
 
@@ -66,7 +68,8 @@ begin
                 select t.ctid from todos t
                 where t.endpoint_id = p_endpoint.id and t.finished_at is not null
                   and t.status between s and s and (t.status, t.id) <= (s, v_last_id)  -- keeps to todos_finished
-                  and (t.id <= v_excess_id or t.finished_at < p_cutoff)
+                  and (t.finished_at < p_cutoff
+                       or (t.id <= v_excess_id and t.finished_at <= v_excess_at))
                 order by t.status, t.id limit p_limit for update skip locked) ended
             limit p_limit))
         returning id)

@@ -98,8 +98,8 @@ begin
         (select id from matching where 'pending' = any (v_statuses) and status = 'pending'
          order by id desc limit p_limit)
         union all
-        (select id from matching where status = any (v_statuses) and due_at is not null
-         order by id desc limit p_limit)
+        (select due.id from unnest(v_statuses) s,
+         lateral (select id from matching where status = s and due_at is not null order by due_at) due)
         union all
         -- With a plain = and ORDER BY id, the planner may read the primary key through all newer todos.
         (select id from matching
@@ -119,11 +119,12 @@ end $$;
 create or replace function switchboard_private.pending_todos(
     p_endpoint_id uuid, p_queue text, p_assignee text, p_from timestamptz default '-infinity')
 returns table (row_id tid, id uuid, created_at timestamptz, queued_at timestamptz, claims integer, trust_mode text,
-               waiting_since timestamptz)
+               waiting_since timestamptz, locked_by xid)
 language sql stable
 as $$
     select t.ctid, t.id, t.created_at, t.queued_at, t.claims, t.trust_mode,
-           case when t.claims = 0 then t.pending_since else t.created_at end  -- not counting the time before its start
+           case when t.claims = 0 then t.pending_since else t.created_at end,  -- without the time before its start
+           t.xmax
     from todos t
     where t.endpoint_id = p_endpoint_id and t.assignee = p_assignee and t.queue = p_queue and t.status = 'pending'
       and t.queued_at >= p_from

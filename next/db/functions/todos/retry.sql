@@ -58,6 +58,11 @@ create or replace function switchboard_private.retry_rows(p_endpoint endpoints, 
 language plpgsql
 as $$
 begin
+    -- Look first, because the unique index would wait for any open transaction that has changed the live todo.
+    if exists (select from todos t where t.ctid = any (p_rows)
+               and (select l.id from live_todo(t.endpoint_id, t.idempotency_key) l) <> t.id) then
+        raise unique_violation;
+    end if;
     perform make_pending(p_endpoint, p_rows, p_reset_attempts => true);
 exception when unique_violation then
     perform raise_error('conflict', 'a live todo has the same idempotency key; retry after it has ended');
@@ -65,9 +70,9 @@ end $$;
 
 
 -- Puts back up to p_limit todos of each status whose time has come, and returns how many. Maintenance calls it for all
--- todos. A claim calls it for a few of its own queues, so that nothing has to wait for maintenance.
+-- todos. A claim calls it for a few in the queue that it takes from, so that nothing waits for maintenance.
 create or replace function switchboard_private.release_due(
-    p_endpoint endpoints, p_statuses todo_status[], p_limit integer, p_queues text[] default null,
+    p_endpoint endpoints, p_statuses todo_status[], p_limit integer, p_queue text default null,
     p_from timestamptz default '-infinity')
 returns integer
 language plpgsql
@@ -78,7 +83,7 @@ declare
         select due.ctid from unnest(p_statuses) s, lateral (
             select t.ctid from todos t
             where t.endpoint_id = p_endpoint.id and t.status = s and t.due_at between p_from and v_now
-              and (p_queues is null or t.queue = any (p_queues))
+              and (p_queue is null or t.queue = p_queue)
             order by t.due_at limit p_limit
             for no key update skip locked) due);
 begin

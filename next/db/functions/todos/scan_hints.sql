@@ -2,7 +2,7 @@
 --
 -- The index entries of todos that were claimed stay at the front of the queue until vacuum removes them, and an old
 -- snapshot can delay that for hours. A hint points past them. Hints are inserted and never updated, so that nobody
--- waits for a lock or reads old row versions. The newest one counts.
+-- waits for a lock or reads old row versions. The newest one counts. Assigned todos have no hints.
 --
 -- A transaction that commits late can add a todo below the hint. Three things find it: a claim that finds nothing else
 -- looks again from earlier hints, advance_hints does the same once a second, and maintenance looks from the beginning.
@@ -49,15 +49,20 @@ begin
 end $$;
 
 
--- For maintenance: replaces all hints of an endpoint by looking from the beginning. It never moves a queue's hint
--- forward, because another job may be putting todos back at that hint right now.
+-- For maintenance: replaces all hints of an endpoint by looking from the beginning. No queue's hint ends up higher
+-- than it was ten seconds ago, because open transactions may be adding todos there.
 create or replace function switchboard_private.reset_hints(p_endpoint endpoints) returns integer
 language plpgsql
 as $$
 declare
-    v_old scan_hints := newest_hints(p_endpoint.id);
+    v_old scan_hints := earlier_hints(p_endpoint.id, switchboard_private.now());
     v_new scan_hints := compute_hints(p_endpoint, null);
 begin
+    -- Workers may have been notified of these todos while they could not find them.
+    perform pg_notify('todo_ready', concat(p_endpoint.id, ':', q))
+    from unnest(p_endpoint.queues) q, newest_hints(p_endpoint.id) newest
+    where case when v_new.pending_from->q < newest.pending_from->q then has_room(p_endpoint, q) end;
+
     v_new.due_from := v_new.due_from - interval '10 seconds';  -- there will be no earlier hints to fall back on
     v_new.pending_from := coalesce((
         select jsonb_object_agg(key, least(value, v_new.pending_from->key)) from jsonb_each(v_old.pending_from)
@@ -77,6 +82,8 @@ as $$
 declare
     v_now    timestamptz := switchboard_private.now();
     v_latest timestamptz := v_now - interval '0.1 seconds';
+    -- A todo that one of these transactions is claiming still looks pending. It must not hold the hint back.
+    v_open   xid[]       := array(select x::xid from pg_snapshot_xip(pg_current_snapshot()) x);
 begin
     return row(p_endpoint.id, v_now,
         (select least(min(first.due_at), v_latest)
@@ -88,5 +95,5 @@ begin
         (select jsonb_object_agg(q, (extract(epoch from least(first.queued_at, v_latest)) * 1e6)::bigint - 1)
          from unnest(p_endpoint.queues) q
          left join lateral (select t.queued_at from pending_todos(p_endpoint.id, q, '', pending_from(p_from, q)) t
-                            limit 1) first on true))::scan_hints;
+                            where t.locked_by <> all (v_open) limit 1) first on true))::scan_hints;
 end $$;

@@ -61,7 +61,7 @@ begin
         v_summary := coalesce(scalar_text(p_json->'title'), scalar_text(p_json->'subject'),
             scalar_text(p_json->'summary'), scalar_text(p_json #> '{event,text}'), scalar_text(p_json->'message'));
     end if;
-    return coalesce(nullif(one_line(shorten(concat_ws(': ', v_prefix, v_summary), 2000), 500), ''), 'delivery');
+    return coalesce(nullif(one_line(concat_ws(': ', v_prefix, v_summary), 500), ''), 'delivery');
 end $$;
 
 

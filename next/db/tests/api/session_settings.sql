@@ -20,7 +20,7 @@ select receive_delivery(token, convert_to(E'\uFEFF{"title": "issues\\nu0020 \\\\
 from add_webhook('generic');
 select expect_json('a hook call has the same text and time', (select body from take_hook_calls()), jsonb_build_object(
     'summary', E'generic delivery: issues u0020 \\s', 'created_at', '2030-01-07T12:00:00+00:00'));
-select advance_clock('1 minute'), refresh_scan_hints();
+select advance_clock('1 minute'), advance_hints(), refresh_scan_hints();
 select expect_json('times and windows are in UTC', ask('agent', 'claim_next'), '{
     "todo": {"lease_expires_at": "2030-01-07T12:06:00+00:00"},
     "admission": {"window_resets_at": "2030-01-08T00:00:00+00:00"}}');

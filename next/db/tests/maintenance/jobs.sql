@@ -19,9 +19,9 @@ select advance_clock('31 days');
 select expect(job || ' catches up in one run', format('select %1$I() > 0, %1$I()', job), 'true, 0')
 from unnest(:'jobs'::text[]) job;
 
-select refresh_scan_hints();
+select advance_hints(), refresh_scan_hints();
 select expect('scan hints hide nothing', $$ select count(*) from claim_next('agent', 'w', p_limit => 9) $$, '3');
-select advance_clock('1 minute'), refresh_scan_hints(), release('agent', id_of('a'), 'w');
+select advance_clock('1 minute'), advance_hints(), refresh_scan_hints(), release('agent', id_of('a'), 'w');
 select expect('not even a todo that comes back', $$ select title from claim_next('agent', 'w') $$, 'a');
 select prune(), advance_clock('-1 hour'), add_todos('e');
 select ok('prune' in (select late_jobs()), 'jobs go on after the clock was put back');

@@ -43,3 +43,10 @@ from unnest('{3,4,5}'::bytea[]) body;
 select prune();
 select expect('and the newest events', $$ select encode(body, 'escape') from events order by id $$, '2; 4; 5');
 select expect('each endpoint has its own retention', $$ select title from list_todos('other') $$, 'foreign');
+
+select create_endpoint('small'), update_endpoint('small', p_retention_rows => 1);
+select add_todos('slow x y', 'inbox', 'small');
+select claim_next('small', 'w', p_limit => 3);
+select complete_batch('small', 'w', array[id_of('x'), id_of('y')]), advance_clock('1 minute');
+select fail('small', id_of('slow'), 'w', p_retry => false), prune();
+select expect('an old todo that has just ended is kept', $$ select title from list_todos('small') $$, 'y; slow');

@@ -40,3 +40,8 @@ select claim_next('agent', 'w', '{reviews}', seconds) from generate_series(1, 3)
 select advance_clock('5 seconds'), reap_expired();
 select expect('todos that come back together keep their order',
     $$ select title from claim_next('agent', 'w', '{reviews}', p_limit => 5) $$, '1; 2; 3; 4; 5');
+
+select create_endpoint('mixed', '{paused,open}'), pause_queue('mixed', 'paused');
+select create_todo('mixed', 'paused', 'x', p_available_at => clock() + '1 second') from generate_series(1, 300);
+select create_todo('mixed', 'open', 'ready', p_available_at => clock() + '2 seconds'), advance_clock('3 seconds');
+select expect('due todos of a paused queue hide no others', $$ select title from claim_next('mixed', 'w') $$, 'ready');

@@ -36,7 +36,7 @@ Switchboard is running.
 4. Open psql, and try: select title, state from switchboard.todos;
 
    PGPASSWORD={database.password} {shlex.quote(str(PSQL))} \\
-     -h 127.0.0.1 -p {database.port} -U postgres switchboard
+     -h 127.0.0.1 -p {database.port} -U postgres -v SHOW_CONTEXT=never switchboard
 
 The data is in {details.folder}. Press Ctrl-C to stop.
 """
@@ -51,7 +51,7 @@ def format_agent_step(details: ConnectionDetails) -> str:
 
    {json.dumps({"mcpServers": {"switchboard": server}})}
 
-   Or, for Claude Code:
+   Or, for Claude Code, run this in the folder where it will work:
 
    claude mcp add --transport http switchboard {details.mcp_url} \\
      --header 'Authorization: {authorization}'"""

@@ -30,7 +30,7 @@ class IncomingWebhooks:
 
     async def receive(self, request: Request) -> JSONResponse:
         token = request.path_params["token"]
-        webhook_id, source_type, secrets = await self._find_webhook(request, token)
+        endpoint_id, webhook_id, source_type, secrets = await self._find_webhook(request, token)
         delivery = Delivery(token, request.headers, await read_body(request, MAX_BODY_BYTES))
         try:
             verify(source_type, delivery, secrets)
@@ -40,7 +40,8 @@ class IncomingWebhooks:
             await self.database.rows("select switchboard.refuse_delivery(%s, %s)", token, str(reason))
             raise ApiError("unauthenticated", "The delivery could not be verified.") from None
         self.limits.limit_requests(webhook_id)
-        answer = await self.database.value(
+        answer = await self.database.value_for(
+            endpoint_id,
             "select switchboard.receive_delivery(%s, %s, %s, %s)",
             token,
             delivery.body,
@@ -49,17 +50,17 @@ class IncomingWebhooks:
         )
         return JSONResponse(answer, 200 if "challenge" in answer else 202)
 
-    async def _find_webhook(self, request: Request, token: str) -> tuple[str, str, list[str]]:
-        query = "select id::text, source_type, encrypted_secrets from switchboard.find_webhook(%s)"
+    async def _find_webhook(self, request: Request, token: str) -> tuple[str, str, str, list[str]]:
+        query = "select endpoint_id::text, id::text, source_type, encrypted_secrets from switchboard.find_webhook(%s)"
         if "\0" in token or not (rows := await self.database.rows(query, token)):
             self.limits.limit_failures(request)
             raise ApiError("not_found", "No webhook has this URL.")
-        webhook_id, source_type, encrypted_secrets = rows[0]
+        endpoint_id, webhook_id, source_type, encrypted_secrets = rows[0]
         secrets = [self.keyring.decrypt(encrypted) for encrypted in encrypted_secrets or []]
         if secrets and secrets[0] is None:
             log.error("No key in SWITCHBOARD_ENCRYPTION_KEYS decrypts the secret of webhook %s.", webhook_id)
             raise ApiError("unavailable", "Deliveries cannot be verified at the moment. Try again later.")
-        return webhook_id, source_type, [secret for secret in secrets if secret]
+        return endpoint_id, webhook_id, source_type, [secret for secret in secrets if secret]
 
 
 def redact_headers(delivery: Delivery) -> dict[str, str]:

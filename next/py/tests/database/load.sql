@@ -53,8 +53,3 @@ as $$
     select t.endpoint_id, t.id, w.id, t.id, t.created_at, w.source_type, t.queue, md5(t.id::text), '{}', '{}'
     from ended t, webhooks w
 $$;
-
--- Claims do this at random.
-create function tests.advance_hints() returns void
-language sql set search_path = switchboard_private
-as $$ select advance_hints(e, null) from endpoints e $$;

@@ -113,3 +113,13 @@ def test_servers_are_told_when_access_changes(db: Session, received: Received) -
     for call in "update_endpoint('agent', '{inbox}')", "rotate_credential('agent')", "revoke_endpoint('agent')":
         db.execute(f"select {call}")
         assert received() == ["switchboard_control <id>"], call
+
+
+def test_a_todo_committed_below_the_hints_notifies_again(db: Session, connect: Connect, received: Received) -> None:
+    slow = connect()
+    slow.execute("begin; select create_todo('agent', 'inbox', 'Late')")
+    db.execute("select advance_clock('1 minute'); select advance_hints()")
+    slow.execute("commit")
+    assert received() == READY
+    db.execute("select advance_clock('1 second'); select refresh_scan_hints()")
+    assert received() == READY

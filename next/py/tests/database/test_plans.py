@@ -65,7 +65,7 @@ def measure(db: Session, call: str, *parameters: Any) -> tuple[int, int]:
 
 
 def claim_buffers(db: Session, queues: list[str], owner: str = "worker", rows: int = 1) -> int:
-    """The median of nine claims: the first makes the plans, and about one in 128 also writes scan hints."""
+    """The median of nine claims: the first makes the plans, and about one in 64 also writes scan hints."""
     results = []
     for _ in range(9):
         if not FULL_SIZE:  # The cost of the todos claimed so far depends on the tests that run in parallel.
@@ -123,11 +123,14 @@ def test_a_claim_keeps_its_limit_with_any_plan(db: Session, disabled: str) -> No
     assert db.value("select count(*) from todos where state = 'claimed'") == 8
 
 
-def test_claims_stay_cheap_while_an_old_snapshot_is_open(connect: Connect) -> None:
+@pytest.mark.parametrize(
+    "begin", ["begin isolation level repeatable read; select 1", "begin; select claim_next('agent', 'idle')"]
+)
+def test_claims_stay_cheap_while_an_old_transaction_is_open(connect: Connect, begin: str) -> None:
     db, reader = connect(), connect()
     set_up(db)
     load(db, 21_000, "pending", "1 hour", queues=["q0"])
-    reader.execute("begin isolation level repeatable read; select count(*) from todos")
+    reader.execute(begin)
     for _ in range(40):
         db.execute("""
             select complete_batch('agent', 'worker', array_agg(id))

@@ -144,3 +144,19 @@ def test_secrets_and_database_messages_reach_neither_logs_nor_callers(admin, sta
 def test_every_setting_is_documented():
     page = (Path(__file__).parents[3] / "docs/server.md").read_text()
     assert set(re.findall(r"\| `SWITCHBOARD_(\w+)`", page)) == {name.upper() for name in Settings.model_fields}
+
+
+def test_blocked_calls_of_one_endpoint_leave_connections_for_others(admin, start_server, threads):
+    url = start_server(pool_size=2)
+    blocked, other = admin.vend(url, tools=["create_todo"]), admin.vend(url, "other")
+    with admin.connection.transaction():
+        admin.column("select switchboard.create_todo('agent', 'work', 'Open', p_idempotency_key => 'key')")
+        arguments = {"queue": "work", "title": "Same key", "idempotency_key": "key"}
+        calls = [threads.submit(blocked.call, "create_todo", **arguments) for _ in range(4)]
+        wait_until(lambda: any(call.done() for call in calls))
+        assert other.call("claim_next")["empty"]
+
+
+def test_a_secret_is_refused_for_a_webhook_that_checks_no_signature(agent):
+    answer = agent.call("create_webhook", queue="work", source_type="generic", signing_secret="x" * 32)
+    assert answer["error"]["field"] == "signing_secret"
