@@ -119,4 +119,5 @@ create or replace view switchboard.operations as
 select o.name, o.access, o.description, o.command, o.http_method, o.http_path, o.input_schema from operations o;
 
 comment on view switchboard.operations is
-'The operations of call and run. access: default or by_name (can be granted to an endpoint), operator or administrator.';
+'The operations of call and run.
+access: default or by_name (can be granted to an endpoint), operator or administrator.';

@@ -24,7 +24,8 @@ begin
                 || jsonb_build_object(v_name, validate_value(v_name, p_schema->'properties'->v_name, v_value));
         end if;
     end loop;
-    perform raise_invalid(r, 'is required') from jsonb_array_elements_text(p_schema->'required') r where not v_valid ? r;
+    perform raise_invalid(r, 'is required')
+    from jsonb_array_elements_text(p_schema->'required') r where not v_valid ? r;
     return v_valid;
 end $$;
 

@@ -250,4 +250,5 @@ from register r, lateral (
     -- An argument that is missing from the list above gives a null key, which fails the migration.
     select coalesce(jsonb_object_agg(a.name,
         jsonb_strip_nulls(jsonb_build_object('type', a.type, 'description', a.description)) || a.rules::jsonb), '{}')
-    from unnest(r.required::text[] || r.optional::text[]) used (name) left join arguments a using (name)) p (properties);
+    from unnest(r.required::text[] || r.optional::text[]) used (name)
+    left join arguments a using (name)) p (properties);

@@ -66,11 +66,11 @@ begin
         delete from todos where ctid = any (array(
             select ended.ctid from unnest('{done,dead_letter}'::todo_status[]) s, lateral (
                 select t.ctid from todos t
-                where t.endpoint_id = p_endpoint.id and t.finished_at is not null
-                  and t.status between s and s and (t.status, t.id) <= (s, v_last_id)  -- keeps to todos_finished
+                where t.endpoint_id = p_endpoint.id and t.status = s and t.finished_at is not null and t.id <= v_last_id
                   and (t.finished_at < p_cutoff
                        or (t.id <= v_excess_id and t.finished_at <= v_excess_at))
-                order by t.status, t.id limit p_limit for update skip locked) ended
+                order by t.id, t.queue  -- the order of todos_finished
+                limit p_limit for update skip locked) ended
             limit p_limit))
         returning id)
     select array_agg(id) into v_ids from deleted;

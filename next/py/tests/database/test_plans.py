@@ -244,7 +244,7 @@ def test_jobs_without_work_do_not_read_the_todos(large: Session) -> None:
         run_job(large, job)
     buffers = {job: measure(large, f"{job}()")[0] for job in JOBS}
     print(buffers)
-    assert {job: count for job, count in buffers.items() if count > 700} == {}
+    assert {job: count for job, count in buffers.items() if count > (700 if job == "sweep_stalled" else 200)} == {}
 
 
 def test_jobs_make_progress_on_a_large_backlog(large: Session) -> None:
