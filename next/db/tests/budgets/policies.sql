@@ -19,7 +19,7 @@ select is_empty($$ select admission_status('agent') $$, 'queues have no budget a
 select expect_error('an agent cannot set its own budget', ask('agent', 'set_admission_policy', :'budget'), 'forbidden');
 select update_endpoint('agent', p_operations => '{claim_next,set_admission_policy}');
 select ask('agent', 'set_admission_policy', :'budget'), advance_clock('1 second');
-select expect_json('unless that is granted; whoever may claim may read it', ask('agent', 'admission_status'),
+select expect_json('unless that is granted; the right to claim includes reading it', ask('agent', 'admission_status'),
     '{"queues": [{"queue": "inbox", "max_in_flight": 3}]}');
 select set_admission_policy('agent', 'inbox', '{"max_in_flight": 4}'), advance_clock('1 second');
 select ask('ada', 'clear_admission_policy', '{"endpoint": "agent", "queue": "inbox"}');
