@@ -1,7 +1,7 @@
 -- Maintenance. pg_cron runs each job every 30 seconds in its own transaction, and the server runs any that is late.
 --
 -- A job can be called at any time and from anywhere. It returns 0 if it is already running, skips locked rows, and
--- does at most about half a second of work. A job with work left counts as late, so the server soon continues it.
+-- limits its work by time or by batch size. A job with work left counts as late, so the server soon continues it.
 
 insert into maintenance_jobs (name)
 select unnest(array['reap_expired', 'requeue_due_retries', 'sweep_stalled', 'reopen_admission', 'retire_endpoints',
