@@ -9,7 +9,7 @@ PYTEST := $(PY) -m pytest --quiet --numprocesses 2
 INSTALL := $(PY) -m pip install -qq --disable-pip-version-check --editable
 
 .DEFAULT_GOAL := help
-.PHONY: help up demo lint check test bench clean
+.PHONY: help up demo lint check test stress bench clean
 
 help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-8s %s\n", $$1, $$2 }' Makefile
@@ -26,12 +26,15 @@ lint: $(DEV) ## Check style and types
 	$(PY) -m mypy
 
 check: lint ## Lint, and run the fast tests on PostgreSQL 15
-	$(PYTEST) -m 'not slow'
+	$(PYTEST) -m 'not slow and not stress'
 
 test: lint ## Lint, run all tests on PostgreSQL 15, and the database tests on 18
 	@command -v npm >/dev/null || { echo "The tests need Node.js. On Debian: apt-get install nodejs npm" >&2; exit 1; }
 	$(PYTEST)
 	$(PYTEST) --postgres 18 --ignore py/tests/shell
+
+stress: $(DEV) ## Run the long tests: real agents, more drivers, killed servers, Docker
+	$(PY) -m pytest -m stress $(ARGS)
 
 bench: $(RUN) $(PEERS) ## Compare the speed with pgmq and Procrastinate; for options, add ARGS=--help
 	@PYTHONPATH=py/tests exec $(PY) -m bench $(ARGS)
