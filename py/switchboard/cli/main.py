@@ -7,12 +7,11 @@ from contextlib import contextmanager
 
 import click
 import psycopg
-from pydantic import ValidationError
 
+from switchboard.cli.connection import load_settings
 from switchboard.cli.migrate import migrate
 from switchboard.cli.serve import serve
 from switchboard.cli.up import up
-from switchboard.config import Settings
 from switchboard.server.logs import configure_logging
 
 
@@ -48,17 +47,6 @@ def migrate_command() -> None:
     with report_errors():
         migrate(load_settings("database_url").database_url)
     click.echo("The database is up to date.")
-
-
-def load_settings(*required: str) -> Settings:
-    try:
-        settings = Settings()
-    except ValidationError as error:
-        problems = [f"SWITCHBOARD_{str(item['loc'][0]).upper()}: {item['msg']}." for item in error.errors()]
-        raise click.UsageError("\n".join(problems)) from None
-    if missing := [f"SWITCHBOARD_{name.upper()}" for name in required if not getattr(settings, name)]:
-        raise click.UsageError(f"Set {' and '.join(missing)}. See docs/server.md.")
-    return settings
 
 
 def exit_on_signals() -> None:

@@ -2,6 +2,8 @@
 
 import os
 import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from secrets import token_hex
 from typing import Self
@@ -12,6 +14,7 @@ from psycopg import sql
 from psycopg.types.json import Jsonb
 from pydantic import BaseModel, Field
 
+from switchboard.cli.connection import RUNNING_FILE, RunningServer
 from switchboard.cli.migrate import migrate
 from switchboard.cli.serve import open_port
 from switchboard.cli.welcome import ConnectionDetails, format_welcome
@@ -64,10 +67,23 @@ def up(settings: Settings, as_json: bool) -> None:
                 server.should_exit = True
 
             threading.Thread(target=stop_when_postgres_ends, daemon=True).start()
-            click.echo(details.model_dump_json() if as_json else format_welcome(details))
-            server.run([listener])
+            with share_with_commands(admin_url, settings, secrets, folder):
+                click.echo(details.model_dump_json() if as_json else format_welcome(details))
+                server.run([listener])
             if process.returncode is not None:
                 raise click.ClickException(f"PostgreSQL has stopped. See {postgres.log_file}, then start again.")
+
+
+@contextmanager
+def share_with_commands(admin_url: str, settings: Settings, secrets: Secrets, folder: Path) -> Iterator[None]:
+    """Let other commands find this server. Keys from the environment are not written to the file."""
+    server = RunningServer(database_url=admin_url, encryption_key=secrets.encryption_key, base_url=settings.base_url)
+    with open(folder / RUNNING_FILE, "w", opener=open_private) as file:
+        file.write(server.model_dump_json())
+    try:
+        yield
+    finally:
+        (folder / RUNNING_FILE).unlink(missing_ok=True)
 
 
 def prepare_database(postgres: EmbeddedPostgres, secrets: Secrets) -> str:

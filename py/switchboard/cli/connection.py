@@ -1,0 +1,72 @@
+"""Gives a command its settings and its connection: to SWITCHBOARD_DATABASE_URL, or to the database of `up`."""
+
+import json
+from functools import partial
+from typing import Any
+
+import click
+import psycopg
+from psycopg.conninfo import conninfo_to_dict
+from psycopg.types.json import set_json_loads
+from pydantic import BaseModel, HttpUrl, ValidationError
+
+from switchboard.config import Settings
+from switchboard.database import parse_number
+from switchboard.errors import ApiError
+
+RUNNING_FILE = "running.json"
+
+
+class RunningServer(BaseModel):
+    """What `switchboard up` keeps in RUNNING_FILE while it runs."""
+
+    database_url: str
+    encryption_key: str
+    base_url: str
+
+
+def load_settings(*required: str) -> Settings:
+    """Read the settings from the environment."""
+    try:
+        settings = Settings()
+    except ValidationError as error:
+        problems = [f"SWITCHBOARD_{str(item['loc'][0]).upper()}: {item['msg']}." for item in error.errors()]
+        raise click.UsageError("\n".join(problems)) from None
+    if missing := [f"SWITCHBOARD_{name.upper()}" for name in required if not getattr(settings, name)]:
+        raise click.UsageError(f"Set {' and '.join(missing)}. See docs/server.md.")
+    return settings
+
+
+def find_settings() -> Settings:
+    """Like load_settings, but without a database URL, use the database, key and address of `switchboard up`."""
+    settings = load_settings()
+    if settings.database_url:
+        return settings
+    try:
+        server = RunningServer.model_validate_json((settings.data_dir / "postgres" / RUNNING_FILE).read_bytes())
+    except PermissionError:
+        raise ApiError("unavailable", "The data folder belongs to another user. Run as that user.") from None
+    except (OSError, ValidationError):
+        message = "No database was found. Run `switchboard up` in this folder, or set SWITCHBOARD_DATABASE_URL."
+        raise ApiError("unavailable", message) from None
+    settings.database_url = server.database_url
+    settings.encryption_keys = f"{settings.encryption_keys},{server.encryption_key}".lstrip(",")
+    settings.public_url = settings.public_url or HttpUrl(server.base_url)
+    return settings
+
+
+def connect(settings: Settings) -> psycopg.Connection:
+    """Open a connection that commits after each statement."""
+    parameters: dict[str, Any] = {
+        "application_name": "switchboard command",
+        "connect_timeout": 5,
+        **conninfo_to_dict(settings.database_url, client_encoding="UTF8"),
+    }
+    try:
+        connection = psycopg.connect(**parameters, autocommit=True, prepare_threshold=None)
+    except psycopg.OperationalError as error:
+        reason = str(error).splitlines()[0].rpartition("failed: ")[2].removeprefix("FATAL:").strip()
+        message = f"Cannot connect to the database ({reason}). Start it, or correct SWITCHBOARD_DATABASE_URL."
+        raise ApiError("unavailable", message) from None
+    set_json_loads(partial(json.loads, parse_int=parse_number, parse_float=parse_number), connection)
+    return connection
