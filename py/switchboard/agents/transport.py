@@ -13,16 +13,17 @@ from switchboard.agents.waiting import WaitingClaims
 from switchboard.errors import ApiError
 from switchboard.operations import Caller, Operations
 from switchboard.server.limits import RateLimits, read_body
+from switchboard.server.listener import Listener
 
 MAX_BODY_BYTES = 1024 * 1024
 
 
 class McpTransport:
-    def __init__(self, operations: Operations, waiting: WaitingClaims, limits: RateLimits) -> None:
+    def __init__(self, operations: Operations, listener: Listener, limits: RateLimits) -> None:
         self._operations = operations
         self._limits = limits
         self.manager = StreamableHTTPSessionManager(
-            create_mcp_server(operations, waiting),
+            create_mcp_server(operations, WaitingClaims(listener)),
             stateless=True,
             json_response=True,
             max_request_body_size=MAX_BODY_BYTES,

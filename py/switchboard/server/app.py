@@ -14,13 +14,13 @@ from starlette.responses import JSONResponse
 from starlette.routing import Route
 
 from switchboard.agents.transport import McpTransport
-from switchboard.agents.waiting import WaitingClaims
 from switchboard.config import Settings
 from switchboard.crypto import Keyring
 from switchboard.database import Database
 from switchboard.errors import ApiError
 from switchboard.operations import Operations
 from switchboard.server.limits import RateLimits
+from switchboard.server.listener import Listener
 from switchboard.server.maintenance import run_maintenance
 from switchboard.server.middleware import HostAndOriginCheck
 from switchboard.webhooks.incoming import IncomingWebhooks
@@ -28,23 +28,25 @@ from switchboard.webhooks.incoming import IncomingWebhooks
 log = logging.getLogger(__name__)
 
 
-def create_app(settings: Settings, waiting: WaitingClaims) -> Starlette:
+def create_app(settings: Settings, listener: Listener) -> Starlette:
     database = Database(settings.database_url, settings.pool_size)
     keyring = Keyring(settings.encryption_keys)
     limits = RateLimits(settings.rate_limit)
-    mcp = McpTransport(Operations(database, keyring, settings.base_url), waiting, limits)
+    mcp = McpTransport(Operations(database, keyring, settings.base_url), listener, limits)
     webhooks = IncomingWebhooks(database, keyring, limits)
 
     @asynccontextmanager
     async def lifespan(_: Starlette) -> AsyncIterator[None]:
         # Nothing is read from the database here, so the server may start before PostgreSQL does.
         async with database.pool, mcp.manager.run(), asyncio.TaskGroup() as tasks:
-            listener = tasks.create_task(waiting.listen(database))
-            maintenance = tasks.create_task(run_maintenance(settings.database_url))
+            background = [
+                tasks.create_task(listener.run(database)),
+                tasks.create_task(run_maintenance(settings.database_url)),
+            ]
             log.info("Serving %s", settings.base_url)
             yield
-            await stop_task(listener)
-            await stop_task(maintenance)
+            for task in background:
+                await stop_task(task)
 
     return Starlette(
         routes=[
@@ -75,9 +77,9 @@ async def report_error(_: Request, error: Exception) -> JSONResponse:
 
 class HttpServer(uvicorn.Server):
     def __init__(self, settings: Settings) -> None:
-        self._waiting = WaitingClaims()
+        self._listener = Listener()
         config = uvicorn.Config(
-            create_app(settings, self._waiting),
+            create_app(settings, self._listener),
             lifespan="on",
             ws="none",
             log_config=None,
@@ -90,5 +92,5 @@ class HttpServer(uvicorn.Server):
         super().__init__(config)
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
-        self._waiting.cancel_all()
+        self._listener.announce_shutdown()
         await super().shutdown(sockets)

@@ -1,0 +1,65 @@
+"""The LISTEN connection that all tasks of a server share. Notifications can get lost, so every task also polls."""
+
+import asyncio
+import logging
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+import psycopg
+
+from switchboard.database import Database
+
+log = logging.getLogger(__name__)
+
+
+class Subscription:
+    def __init__(self, endpoint_id: str | None) -> None:
+        self.endpoint_id = endpoint_id
+        self._notified = asyncio.Event()
+
+    def notify(self) -> None:
+        self._notified.set()
+
+    async def wait(self, seconds: float) -> None:
+        """Wait for a notification or the timeout. Return at once if one has arrived since the last wait."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                await self._notified.wait()
+        self._notified.clear()
+
+
+class Listener:
+    def __init__(self) -> None:
+        self.shutting_down = False  # requests that wait or stream must end when this is set
+        self._subscriptions: set[Subscription] = set()
+
+    @contextmanager
+    def subscribe(self, endpoint_id: str | None = None) -> Iterator[Subscription]:
+        """Get notified when a todo is ready or access has changed, for one endpoint or for all."""
+        subscription = Subscription(endpoint_id)
+        self._subscriptions.add(subscription)
+        try:
+            yield subscription
+        finally:
+            self._subscriptions.remove(subscription)
+
+    def announce_shutdown(self) -> None:
+        self.shutting_down = True
+        self._notify(None)
+
+    async def run(self, database: Database) -> None:
+        while True:
+            try:
+                async with await database.connect() as connection:
+                    await connection.execute("listen todo_ready; listen switchboard_control")
+                    self._notify(None)  # covers what happened while nobody was listening
+                    async for notification in connection.notifies():
+                        self._notify(notification.payload.partition(":")[0])
+            except psycopg.Error:
+                log.warning("No connection to the database. Check that it is running and accepts the login.")
+            await asyncio.sleep(1)
+
+    def _notify(self, endpoint_id: str | None) -> None:
+        for subscription in self._subscriptions:
+            if endpoint_id is None or subscription.endpoint_id in (endpoint_id, None):
+                subscription.notify()
