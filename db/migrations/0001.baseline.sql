@@ -40,15 +40,21 @@ create table endpoints (
 );
 create index endpoints_human on endpoints (human_id);
 
--- The credential of an endpoint (sbk_), or the token of an operator (sbo_, without an endpoint).
+-- An endpoint's credential (sbk_), or a person's token (sbo_), sign-in link or board session.
 create table credentials (
-    id          uuid primary key default gen_random_uuid(),
-    digest      bytea not null unique,
-    human_id    uuid not null references humans,
-    endpoint_id uuid unique references endpoints,
-    name        text,
-    created_at  timestamptz not null
+    id           uuid primary key default gen_random_uuid(),
+    kind         text not null check (kind in ('endpoint', 'token', 'link', 'session')),
+    digest       bytea not null unique,
+    human_id     uuid not null references humans,
+    endpoint_id  uuid references endpoints,
+    parent_id    uuid references credentials on delete cascade,  -- the token that started a session
+    name         text,
+    created_at   timestamptz not null,
+    expires_at   timestamptz,
+    last_used_at timestamptz,                             -- up to a minute late
+    check ((kind = 'endpoint') = (endpoint_id is not null))
 );
+create index credentials_endpoint on credentials (endpoint_id);
 
 create table bound_logins (
     login       name primary key,

@@ -17,8 +17,12 @@ KEY_ORDER = {"id": -3, "lease_token": -2, "lease_expires_at": -1, "result": 1, "
 
 @dataclass(frozen=True)
 class Caller:
+    """An endpoint or an operator."""
+
     credential: str = field(repr=False)
-    endpoint_id: str
+    id: str
+    name: str
+    kind: str  # of the credential: endpoint, token or session
     channels: bool
     needs_secret: list[str]
 
@@ -29,13 +33,12 @@ class Operations:
     keyring: Keyring
     base_url: str
 
-    async def authenticate(self, credential: str, slug: str) -> Caller | None:
-        if "\0" in slug:
+    async def authenticate(self, credential: str, slug: str | None = None) -> Caller | None:
+        """Check the credential of an endpoint or, without a slug, an operator's token or session."""
+        if "\0" in credential + (slug or ""):
             return None
-        endpoint = await self.database.value("select switchboard.authenticate(%s, %s)", credential, slug)
-        if endpoint is None:
-            return None
-        return Caller(credential, endpoint["endpoint_id"], endpoint["channels"], endpoint["needs_secret"])
+        found = await self.database.value("select switchboard.authenticate(%s, %s)", credential, slug)
+        return Caller(credential, **found) if found else None
 
     async def list_tools(self, caller: Caller) -> list[Json]:
         return list(await self.database.value("select switchboard.list_tools(%s)", caller.credential))
@@ -47,7 +50,7 @@ class Operations:
             secret = take_signing_secret(arguments) if operation in caller.needs_secret else None
             encrypted = self.keyring.encrypt(secret) if secret else None
             answer = await self.database.value_for(
-                caller.endpoint_id,
+                caller.id,
                 "select switchboard.call(%s, %s, %s, %s)",
                 caller.credential,
                 operation,

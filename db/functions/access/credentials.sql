@@ -1,25 +1,35 @@
 -- How callers prove who they are: an endpoint's credential, an operator's token, or a database login that is bound to
 -- an endpoint. Only the SHA-256 digest of a credential or token is stored.
 
-create or replace function switchboard.authenticate(p_credential text, p_slug text) returns jsonb
+create or replace function switchboard.authenticate(p_credential text, p_slug text default null) returns jsonb
 language plpgsql security definer
 set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
 as $$
 declare
-    v_caller caller := find_caller(p_credential);
+    v_caller caller      := find_caller(p_credential);
+    v_now    timestamptz := switchboard_private.now();
 begin
+    if v_caller.role is null or p_slug is distinct from (case when v_caller.role = 'agent' then v_caller.name end) then
+        return null;
+    end if;
+    update credentials set last_used_at = v_now
+    where id = (select c.id from credentials c
+                where c.digest = hash_token(p_credential) and (c.last_used_at > v_now - interval '1 minute') is not true
+                for no key update skip locked);
     return (
         select jsonb_build_object(
-            'endpoint_id', e.id, 'slug', e.slug, 'queues', e.queues, 'channels', e.channels,
+            'id', coalesce(e.id, c.human_id), 'name', v_caller.name, 'kind', c.kind, 'channels', e.channels is true,
             'needs_secret', array(
                 select o.name from operations o
-                where o.name = any (e.operations) and o.agent_schema->'properties' ? 'signing_secret'))
-        from endpoints e where e.slug = p_slug and v_caller.role = 'agent' and v_caller.name = p_slug);
+                where (e.id is null or o.name = any (e.operations))
+                  and o.input_schema->'properties' ? 'signing_secret'))
+        from credentials c left join endpoints e on e.id = c.endpoint_id where c.digest = hash_token(p_credential));
 end $$;
 
 comment on function switchboard.authenticate is
-'For the server: returns {endpoint_id, slug, queues, channels, needs_secret} if the credential belongs to this active
-endpoint, otherwise null. needs_secret lists the granted operations for which call needs p_encrypted_secret.';
+'For the server: checks the credential of the endpoint p_slug, or without a slug an operator''s token or session, and
+records its use. Returns null or {id, name, kind, channels, needs_secret}, with the id of the endpoint or person.
+needs_secret lists the operations for which call needs p_encrypted_secret.';
 
 
 create or replace function switchboard.rotate_credential(p_endpoint text) returns text
@@ -57,11 +67,16 @@ create or replace function switchboard_private.op_rotate_credential(p_request re
 language plpgsql
 as $$
 declare
-    v_endpoint endpoints := lock_endpoint((p_request.endpoint).id);
+    v_endpoint endpoints   := lock_endpoint((p_request.endpoint).id);
+    v_now      timestamptz := switchboard_private.now();
+    v_grace    integer     := coalesce((p_request.arguments->'grace_seconds')::integer, 0);
 begin
     perform check_active(v_endpoint), write_audit(p_request, null),
             pg_notify('switchboard_control', v_endpoint.id::text);
-    return jsonb_build_object('credential', replace_credential(v_endpoint));
+    delete from credentials c where c.endpoint_id = v_endpoint.id and (v_grace = 0 or c.expires_at <= v_now);
+    update credentials c set expires_at = least(c.expires_at, v_now + v_grace * interval '1 second')
+    where c.endpoint_id = v_endpoint.id;
+    return jsonb_build_object('credential', add_credential(v_endpoint), 'path', '/mcp/' || v_endpoint.slug);
 end $$;
 
 
@@ -111,12 +126,17 @@ create or replace function switchboard_private.op_create_token(p_request request
 language plpgsql
 as $$
 declare
-    v_token text := 'sbo_' || new_token();
-    v_human uuid := requested_human(p_request);
-    v_id    uuid;
+    v_token      text        := 'sbo_' || new_token();
+    v_human      uuid        := requested_human(p_request);
+    v_expires_at timestamptz := p_request.arguments->>'expires_at';
+    v_id         uuid;
 begin
-    insert into credentials (digest, human_id, name, created_at)
-    values (hash_token(v_token), v_human, p_request.arguments->>'name', switchboard_private.now())
+    if v_expires_at <= switchboard_private.now() then
+        perform raise_invalid('expires_at', 'must be in the future');
+    end if;
+    insert into credentials (kind, digest, human_id, name, created_at, expires_at)
+    values ('token', hash_token(v_token), v_human, p_request.arguments->>'name', switchboard_private.now(),
+            v_expires_at)
     returning id into v_id;
     perform write_audit(p_request, v_id::text, p_human_id => v_human);
     return jsonb_build_object('id', v_id, 'token', v_token);
@@ -127,8 +147,9 @@ create or replace function switchboard_private.op_list_tokens(p_request request)
 language sql
 as $$
     select jsonb_build_object('tokens', array(
-        select jsonb_build_object('id', c.id, 'name', c.name, 'created_at', c.created_at) from credentials c
-        where c.human_id = person and c.endpoint_id is null order by c.created_at))
+        select jsonb_build_object('id', c.id, 'name', c.name, 'created_at', c.created_at, 'expires_at', c.expires_at,
+                                  'last_used_at', c.last_used_at)
+        from credentials c where c.human_id = person and c.kind = 'token' order by c.created_at))
     from requested_human(p_request) person
 $$;
 
@@ -140,7 +161,7 @@ declare
     v_human uuid;
 begin
     delete from credentials c
-    where c.id = p_request.id and c.endpoint_id is null
+    where c.id = p_request.id and c.kind = 'token'
       and ((p_request.caller).role = 'administrator' or c.human_id = (p_request.caller).human_id)
     returning c.human_id into v_human;
     if not found then
@@ -151,7 +172,7 @@ begin
 end $$;
 
 
--- Null if the credential is unknown or its endpoint is not active.
+-- Null if the credential is unknown or expired, or its endpoint is not active.
 create or replace function switchboard_private.find_caller(p_credential text) returns caller
 language plpgsql
 as $$
@@ -159,18 +180,18 @@ begin
     return (
         select row(case when e.id is null then 'operator' else 'agent' end, coalesce(e.slug, h.name), h.id)::caller
         from credentials c join humans h on h.id = c.human_id left join endpoints e on e.id = c.endpoint_id
-        where c.digest = hash_token(p_credential) and (e.id is null or e.active_until > switchboard_private.now()));
+        where c.digest = hash_token(p_credential) and c.kind <> 'link'
+          and least(c.expires_at, e.active_until, 'infinity') > switchboard_private.now());
 end $$;
 
 
-create or replace function switchboard_private.replace_credential(p_endpoint endpoints) returns text
+create or replace function switchboard_private.add_credential(p_endpoint endpoints) returns text
 language plpgsql
 as $$
 declare
     v_credential text := 'sbk_' || new_token();
 begin
-    delete from credentials c where c.endpoint_id = p_endpoint.id;
-    insert into credentials (digest, human_id, endpoint_id, created_at)
-    values (hash_token(v_credential), p_endpoint.human_id, p_endpoint.id, switchboard_private.now());
+    insert into credentials (kind, digest, human_id, endpoint_id, created_at)
+    values ('endpoint', hash_token(v_credential), p_endpoint.human_id, p_endpoint.id, switchboard_private.now());
     return v_credential;
 end $$;

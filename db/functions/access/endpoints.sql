@@ -88,7 +88,7 @@ begin
     v_endpoint         := save_settings(v_endpoint.id, p_request.arguments);
     p_request.endpoint := v_endpoint;
     perform write_audit(p_request, null, null, endpoint_json(v_endpoint));
-    return jsonb_build_object('endpoint', endpoint_json(v_endpoint), 'credential', replace_credential(v_endpoint),
+    return jsonb_build_object('endpoint', endpoint_json(v_endpoint), 'credential', add_credential(v_endpoint),
                               'path', '/mcp/' || v_slug);
 end $$;
 
@@ -130,7 +130,8 @@ end $$;
 create or replace function switchboard_private.op_get_endpoint(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('endpoint', endpoint_json(p_request.endpoint))
+    select jsonb_build_object('endpoint', endpoint_json(p_request.endpoint),
+                              'path', '/mcp/' || (p_request.endpoint).slug)
 $$;
 
 
@@ -242,8 +243,13 @@ end $$;
 
 
 create or replace function switchboard_private.endpoint_json(p_endpoint endpoints) returns jsonb
-language sql stable
+language sql
 as $$
     select to_jsonb(p_endpoint) - '{active_until,limited_queues,has_notify_hooks,lease_seconds}'::text[]
-        || jsonb_build_object('lease_ttl_seconds', p_endpoint.lease_seconds)
+        || jsonb_build_object(
+            'lease_ttl_seconds', p_endpoint.lease_seconds,
+            'active', p_endpoint.active_until > switchboard_private.now(),
+            'last_seen_at', max(c.last_used_at),
+            'connected', max(c.last_used_at) > switchboard_private.now() - interval '5 minutes' is true)
+    from credentials c where c.endpoint_id = p_endpoint.id
 $$;

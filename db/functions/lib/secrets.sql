@@ -16,7 +16,7 @@ language plpgsql
 as $$
 begin
     if coalesce(p_request.encrypted_secret, '') = '' then
-        perform raise_invalid('signing_secret', 'can only be created by the server; call this operation over MCP');
+        perform raise_invalid('signing_secret', 'cannot be encrypted in SQL; use the switchboard command or the API');
     end if;
     return p_request.encrypted_secret;
 end $$;

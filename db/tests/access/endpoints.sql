@@ -20,8 +20,8 @@ select expect_json('people are listed', run('list_humans'), '{"humans": [{"name"
 
 select * from vend_endpoint('ada', 'new', '{inbox,reviews}', '{claim,create_webhook}', true) \gset
 select matches(:'credential'::text, '^sbk_[A-Za-z0-9_-]{40,}$', 'the form of a credential');
-select is(authenticate(:'credential', 'new'), jsonb_build_object('endpoint_id', :'endpoint_id') ||
-    '{"slug": "new", "queues": ["inbox", "reviews"], "channels": true, "needs_secret": ["create_webhook"]}',
+select is(authenticate(:'credential', 'new'), jsonb_build_object('id', :'endpoint_id') ||
+    '{"name": "new", "kind": "endpoint", "channels": true, "needs_secret": ["create_webhook"]}',
     'a credential identifies its endpoint');
 select create_endpoint('ada');
 select is(authenticate(credential, 'ada'), null, name || ' cannot sign in to another endpoint') from callers;
@@ -31,6 +31,13 @@ select doesnt_match(string_agg(outcome_of(format('table switchboard_private.%I',
 select rotate_credential(:'endpoint_id') as rotated \gset
 select is(authenticate(:'credential', 'new'), null, 'a rotated credential stops working');
 select isnt(authenticate(:'rotated', 'new'), null, 'the new one works');
+select is(authenticate(:'rotated'), null, 'an agent is not an operator');
+select ask('ada', 'rotate_credential', '{"endpoint": "new", "grace_seconds": 300}');
+select isnt(authenticate(:'rotated', 'new'), null, 'an old credential works during the grace period');
+select is(run('get_endpoint', '{"endpoint": "new"}') #>> '{endpoint,connected}', 'true', 'its agent is connected');
+select advance_clock('5 minutes');
+select is(authenticate(:'rotated', 'new'), null, 'it stops working afterwards');
+select is(run('get_endpoint', '{"endpoint": "new"}') #>> '{endpoint,connected}', 'false', 'a silent agent is not');
 
 select add_todos('review', 'reviews', 'new'), update_endpoint('new', '{inbox}');
 select expect_json('an update keeps the other settings', ask('ada', 'get_endpoint', '{"endpoint": "new"}'),
@@ -67,3 +74,7 @@ select ask('bob', 'revoke_token', '{}', :'id');
 select expect_error('a revoked token stops working', call(:'token', 'list_tokens'), 'unauthenticated');
 select is(jsonb_path_query_array(ask('bob', 'list_endpoints'), '$.endpoints.slug'), '["mine", "other"]',
     'operators own the endpoints that they create');
+select ask('bob', 'create_token', jsonb_build_object('expires_at', clock() + '1 hour'))->>'token' as token \gset
+select expect_json('a token identifies its person', authenticate(:'token'), '{"name": "bob", "kind": "token"}');
+select advance_clock('1 hour');
+select expect_error('an expired token stops working', call(:'token', 'list_tokens'), 'unauthenticated');

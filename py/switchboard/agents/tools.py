@@ -37,7 +37,7 @@ def create_mcp_server(operations: Operations, waiting: WaitingClaims) -> Server[
         arguments = params.arguments or {}
         call = partial(operations.call, request.state.caller, params.name, arguments)
         if params.name == "claim_next" and isinstance(seconds := arguments.get("wait_seconds"), int | float):
-            waiter = Waiter(request.state.caller.endpoint_id, context.request_id, request.is_disconnected)
+            waiter = Waiter(request.state.caller.id, context.request_id, request.is_disconnected)
             answer = await waiting.claim(waiter, call, seconds)
         else:
             answer = await call()
@@ -47,7 +47,7 @@ def create_mcp_server(operations: Operations, waiting: WaitingClaims) -> Server[
         )
 
     async def cancel(context: Context, params: types.CancelledNotificationParams) -> None:
-        waiting.cancel(http_request(context).state.caller.endpoint_id, params.request_id)
+        waiting.cancel(http_request(context).state.caller.id, params.request_id)
 
     server = Server(
         "switchboard",

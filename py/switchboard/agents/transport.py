@@ -32,7 +32,7 @@ class McpTransport:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         request = Request(scope, receive)
         request.state.caller = caller = await self._authenticate(request)
-        self._limits.limit_requests(caller.endpoint_id)
+        self._limits.limit_requests(caller.id)
         revision = request.headers.get("mcp-protocol-version")
         if caller.channels and revision is not None and revision not in HANDSHAKE_PROTOCOL_VERSIONS:
             response = refuse_revision(revision, await read_body(request, MAX_BODY_BYTES))

@@ -119,13 +119,13 @@ def create_first_endpoint(admin_url: str, settings: Settings, secrets: Secrets, 
 def read_connection_details(admin_url: str, settings: Settings, secrets: Secrets, folder: Path) -> ConnectionDetails:
     """Leave out a credential or webhook that has been replaced or removed since the first start."""
     with psycopg.connect(admin_url) as connection:
-        [(endpoint, encrypted_secret)] = connection.execute(
-            "select switchboard.authenticate(%s, %s), (select encrypted_secrets[1] from switchboard.find_webhook(%s))",
-            [secrets.credential, ENDPOINT, secrets.webhook_path.rpartition("/")[2]],
+        [(tools, encrypted_secret)] = connection.execute(
+            "select switchboard.list_tools(%s), (select encrypted_secrets[1] from switchboard.find_webhook(%s))",
+            [secrets.credential, secrets.webhook_path.rpartition("/")[2]],
         )
     return ConnectionDetails(
         mcp_url=f"{settings.base_url}/mcp/{ENDPOINT}",
-        credential=secrets.credential if endpoint else None,
+        credential=secrets.credential if tools else None,
         webhook_url=settings.base_url + secrets.webhook_path,
         signing_secret=encrypted_secret and Keyring(settings.encryption_keys).decrypt(encrypted_secret),
         database_url=admin_url,
