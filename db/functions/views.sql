@@ -112,7 +112,16 @@ where e.sees_all or t.queue = any (e.queues);
 
 comment on view switchboard.totals is
 'Counters per queue that never fall, up to a minute late: created, claimed, completed, failed, released, expired,
-revoked, charged (to a budget) and refused:<reason>.';
+revoked, charged (to a budget), nudged, refused:<reason>, attempt:<1 to 5+>, delivery:<source type>:<verdict> and
+hook:<reason>:<outcome>.';
+
+
+create or replace view switchboard.jobs with (security_barrier) as
+select j.name, j.last_run_at, (j.last_run_at >= switchboard_private.now() - interval '3 minutes') is not true as late
+from maintenance_jobs j;
+
+comment on view switchboard.jobs is
+'One row per maintenance job. A run that fails does not count. late: the job has not run for three minutes.';
 
 
 create or replace view switchboard.operations as

@@ -304,6 +304,7 @@ create table activity (
     endpoint_id uuid,
     happened_at timestamptz,
     amount      integer,
+    attempt     integer,
     queue       text collate "C",
     counter     text collate "C",
     claimed_at  timestamptz,                              -- set if the row is about an attempt
@@ -331,6 +332,7 @@ create table queue_totals (
     counter     text collate "C" not null,
     total       bigint not null,
     last_at     timestamptz not null,
+    position    bigint generated always as identity,      -- the first queues get their own label in the metrics
     primary key (endpoint_id, queue, counter)
 );
 

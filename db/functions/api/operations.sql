@@ -132,6 +132,14 @@ with register (name, access, target, route, command, required, optional, descrip
      '{id}', '{}',
      'Delete a notify hook.'),
 
+    -- Monitoring
+    ('get_health', 'operator', 'endpoints', 'GET /health', 'health',
+     '{}', '{endpoint}',
+     'Show when each maintenance job last ran, and which queues are stalled.'),
+    ('list_totals', 'operator', 'endpoints', 'GET /totals', 'queue totals',
+     '{}', '{endpoint, queue}',
+     'List the counters of queues: todos, attempts, deliveries and calls of notify hooks. Up to a minute late.'),
+
     -- Endpoints and people
     ('vend_endpoint', 'operator', null, 'POST /endpoints', 'endpoint vend',
      '{slug, queues}', '{human, operations, channels, lease_ttl_seconds, expires_at}',

@@ -30,6 +30,17 @@ comment on function switchboard.aggregate_statistics is
 records that it processed.';
 
 
+create or replace function switchboard_private.op_list_totals(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('totals', array(
+        select to_jsonb(t) - 'endpoint_id' from switchboard.totals t
+        where t.endpoint_id = any (p_request.endpoint_ids)
+          and t.queue = coalesce(p_request.arguments->>'queue', t.queue)
+        order by t.endpoint, t.queue, t.counter))
+$$;
+
+
 create or replace function switchboard_private.record_activity(
     p_endpoint_id uuid, p_queue text, p_counter text, p_amount integer default 1)
 returns void
@@ -59,9 +70,9 @@ as $$
                   and t.counted_claims < t.claims
                 order by t.due_at for no key update skip locked) running
             limit 5000))
-        returning endpoint_id, queue, claimed_at, pending_since)
-    insert into activity (endpoint_id, amount, queue, claimed_at, waited_from)
-    select endpoint_id, 1, queue, claimed_at, pending_since from counted
+        returning endpoint_id, queue, attempt, claimed_at, pending_since)
+    insert into activity (endpoint_id, amount, queue, attempt, claimed_at, waited_from)
+    select endpoint_id, 1, queue, attempt, claimed_at, pending_since from counted
 $$;
 
 
@@ -77,6 +88,10 @@ as $$
               from taken where counter is not null
               union all
               select endpoint_id, queue, 'claimed', claimed_at, amount, claimed_at - waited_from
+              from taken where waited_from is not null
+              union all
+              select endpoint_id, queue, 'attempt:' || case when attempt < 5 then attempt::text else '5+' end,
+                     claimed_at, amount, null
               from taken where waited_from is not null) facts
         group by endpoint_id, queue, counter, minute
     ), totals as (

@@ -35,6 +35,7 @@ begin
         values (v_queue.endpoint_id, v_queue.queue, v_queue.number, v_now)
         on conflict (endpoint_id, queue) do update set nudges = excluded.nudges, last_nudged_at = v_now;
         perform add_hook_calls(v_queue.endpoint_id, v_queue.queue, array[v_queue.todo_id], 'stalled');
+        perform record_activity(v_queue.endpoint_id, v_queue.queue, 'nudged');
         v_nudged := v_nudged + 1;
     end loop;
     return v_nudged;

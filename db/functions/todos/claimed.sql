@@ -129,12 +129,12 @@ begin
             result = checked_json('result', p_results[array_position(p_ids, t.id)])
         where t.endpoint_id = v_endpoint.id and t.id = any (p_ids)
           and is_claimed_by(t, p_owner, p_lease_tokens[array_position(p_ids, t.id)])
-        returning t.id, t.queue, t.claimed_at, uncounted_wait(t) as waited_from
+        returning t.id, t.queue, t.attempt, t.claimed_at, uncounted_wait(t) as waited_from
     ), counted as (
-        insert into activity (endpoint_id, happened_at, amount, queue, counter, claimed_at, waited_from)
-        select v_endpoint.id, v_now, count(*), d.queue, 'completed', d.claimed_at,
+        insert into activity (endpoint_id, happened_at, amount, queue, counter, attempt, claimed_at, waited_from)
+        select v_endpoint.id, v_now, count(*), d.queue, 'completed', d.attempt, d.claimed_at,
                d.claimed_at - avg(d.claimed_at - d.waited_from)
-        from done d group by d.queue, d.claimed_at, d.waited_from is null
+        from done d group by d.queue, d.attempt, d.claimed_at, d.waited_from is null
     )
     select array_agg(d.id) into v_done from done d;
     perform notify_reopened_queues(v_endpoint);
@@ -281,8 +281,9 @@ begin
         return repeat_complete(p_endpoint, p_id, p_owner, p_lease_token);
     end if;
 
-    insert into activity (endpoint_id, happened_at, amount, queue, counter, claimed_at, waited_from)
-    values (p_endpoint.id, v_todo.finished_at, 1, v_todo.queue, 'completed', v_todo.claimed_at, uncounted_wait(v_todo));
+    insert into activity (endpoint_id, happened_at, amount, queue, counter, attempt, claimed_at, waited_from)
+    values (p_endpoint.id, v_todo.finished_at, 1, v_todo.queue, 'completed', v_todo.attempt, v_todo.claimed_at,
+            uncounted_wait(v_todo));
     if v_todo.queue = any (p_endpoint.limited_queues) then
         perform notify_reopened_queues(p_endpoint);
     end if;

@@ -40,8 +40,10 @@ begin
            p_retry_at, p_outcome, t.progress, p_result
     from todos t where t.ctid = any (p_rows) and t.status = 'claimed';
 
-    insert into activity (endpoint_id, happened_at, amount, queue, counter, claimed_at, waited_from)
-    select t.endpoint_id, p_now, 1, t.queue, p_outcome, t.claimed_at, uncounted_wait(t)
+    insert into activity (endpoint_id, happened_at, amount, queue, counter, attempt, claimed_at, waited_from)
+    select t.endpoint_id, p_now, 1, t.queue, p_outcome,
+           t.attempt + (p_outcome = 'released' and t.releases <= 20)::integer,  -- release has already given it back
+           t.claimed_at, uncounted_wait(t)
     from todos t where t.ctid = any (p_rows) and t.status = 'claimed';
 end $$;
 

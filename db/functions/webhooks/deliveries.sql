@@ -55,6 +55,8 @@ begin
         if not found then
             perform raise_error('unavailable', 'no active endpoint receives this webhook; tell its owner');
         end if;
+        perform count_delivery(v_webhook,
+                               case when v_todos @> '[{"created": true}]' then 'accepted' else 'duplicate' end);
     end if;
     return jsonb_build_object(
         'todos', v_todos, 'created', (select count(*) from jsonb_array_elements(v_todos) t where t->'created' = 'true'),
@@ -76,6 +78,7 @@ declare
     v_now     timestamptz := switchboard_private.now();
 begin
     if v_webhook.id is not null then
+        perform count_delivery(v_webhook, 'refused');
         insert into refused_deliveries (endpoint_id, id, webhook_id, received_at, reason)
         values (v_webhook.endpoint_id, new_id(v_now), v_webhook.id, v_now, one_line(p_reason, 100));
         delete from refused_deliveries where ctid = any (array(
@@ -89,6 +92,14 @@ end $$;
 
 comment on function switchboard.refuse_delivery is
 'For the server: records the time and reason of a refused delivery. Each endpoint keeps the newest 1,000.';
+
+
+create or replace function switchboard_private.count_delivery(p_webhook webhooks, p_verdict text) returns void
+language sql
+as $$
+    select record_activity(p_webhook.endpoint_id, p_webhook.queue,
+                           concat_ws(':', 'delivery', p_webhook.source_type, p_verdict))
+$$;
 
 
 create or replace function switchboard_private.webhook_by_token(p_token text) returns webhooks

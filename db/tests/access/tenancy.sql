@@ -10,6 +10,7 @@ select receive_delivery(:'token', '{}', '{}'), refuse_delivery(:'token', 'bad_si
        set_admission_policy('agent', 'inbox', '{"max_in_flight": 9}'), create_endpoint('second'),
        ask('ada', 'add_webhook_route', '{"target": "second"}', :'webhook');
 select lease_token, endpoint_id from claim('agent', id_of('a'), 'other') \gset
+select advance_clock('3 minutes'), aggregate_statistics();  -- a stalled queue, and totals
 create temp table ids (resource, id) as values
     ('todos', id_of('a')), ('webhooks', :'webhook'), ('hooks', add_notify_hook()), ('events', (select id from events)),
     ('tokens', (ask('ada', 'create_token')->>'id')::uuid);

@@ -41,5 +41,5 @@ select advance_clock('36 days'), prune(), aggregate_statistics();
 select is_empty('table statistics', 'minutes are deleted after 35 days');
 select is((select jsonb_object_agg(counter, total) from totals where endpoint = slug),
     '{"created": 6, "claimed": 8, "charged": 8, "completed": 4, "failed": 1, "released": 1, "expired": 1,
-      "refused:window_exhausted": 1}', 'the totals of ' || slug || ' stay')
+      "refused:window_exhausted": 1, "attempt:1": 7, "attempt:2": 1}', 'the totals of ' || slug || ' stay')
 from unnest('{agent,other}'::text[]) slug;
