@@ -71,6 +71,10 @@ select set_eq($$ select substr(proname, 4) from functions where proname ~ '^op_'
     'each operation has a function, and each such function an operation');
 select is_empty($$ select name from operations, regexp_matches(http_path, '\{(\w+)\}', 'g') parameter
     where not input_schema->'required' ? parameter[1] $$, 'the parameters of a route are required arguments');
+select is_empty($$ select key from operations, jsonb_each(input_schema->'properties')
+    where value->>'description' is null
+       or jsonb_typeof(value #> '{examples,0}') <> replace(value->>'type', 'integer', 'number') $$,
+    'each argument has a description and an example of its type');
 
 select create_endpoint('agent') as credential \gset
 create temp view tools as select tool->>'name' as name, tool from jsonb_array_elements(list_tools(:'credential')) tool;
