@@ -1,6 +1,8 @@
-"""Settings, read from the environment variables SWITCHBOARD_*. docs/server.md describes each."""
+"""Settings, read from the environment variables SWITCHBOARD_* or from files. docs/operations.md describes each."""
 
+import os
 from pathlib import Path
+from typing import Literal
 
 from psycopg import ProgrammingError
 from psycopg.conninfo import conninfo_to_dict
@@ -9,12 +11,22 @@ from pydantic_settings import BaseSettings, SettingsConfigDict
 
 from switchboard.crypto import Keyring
 
+SECRETS_DIR = os.environ.get("CREDENTIALS_DIRECTORY", "/run/secrets")  # where systemd and Docker put secret files
+
 
 class Settings(BaseSettings):
-    model_config = SettingsConfigDict(env_prefix="SWITCHBOARD_", env_ignore_empty=True, validate_default=False)
+    model_config = SettingsConfigDict(
+        env_prefix="SWITCHBOARD_",
+        env_ignore_empty=True,
+        validate_default=False,
+        secrets_dir=SECRETS_DIR if os.access(SECRETS_DIR, os.R_OK) else None,
+    )
 
     database_url: str = Field(default="", repr=False)
+    listen_url: str = Field(default="", repr=False)
     encryption_keys: str = Field(default="", repr=False)
+    log_level: Literal["debug", "info", "warning", "error"] = "info"
+    log_format: Literal["text", "json"] = "text"
     host: str = "127.0.0.1"
     port: int = Field(default=8460, ge=0, le=65535)
     public_url: HttpUrl | None = None
@@ -32,7 +44,7 @@ class Settings(BaseSettings):
         host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(self.host, self.host)
         return f"http://[{host}]:{self.port}" if ":" in host else f"http://{host}:{self.port}"
 
-    @field_validator("database_url")
+    @field_validator("database_url", "listen_url")
     @classmethod
     def check_database_url(cls, url: str) -> str:
         try:

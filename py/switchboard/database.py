@@ -33,17 +33,12 @@ UNSTORABLE = {"22P05", "22P02", None}
 
 
 class Database:
-    def __init__(self, url: str, pool_size: int, timeout_seconds: int = 10) -> None:
+    def __init__(self, url: str, pool_size: int, timeout_seconds: int = 10, listen_url: str = "") -> None:
         self._timeout_seconds = timeout_seconds
         self._shares: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
-        self._parameters: dict[str, Any] = {
-            **CONNECTION_DEFAULTS,
-            **conninfo_to_dict(url, client_encoding="UTF8"),
-            "autocommit": True,
-            "prepare_threshold": None,  # a prepared statement fails after a migration has changed its result type
-        }
+        self._listen_url = listen_url or url
         self.pool = AsyncConnectionPool(
-            kwargs=self._parameters,
+            kwargs=connection_parameters(url),
             min_size=1,
             max_size=pool_size,
             timeout=POOL_WAIT_SECONDS,
@@ -79,8 +74,8 @@ class Database:
             share.release()
 
     async def connect(self) -> AsyncConnection:
-        """Open a connection outside the pool."""
-        return await AsyncConnection.connect(**self._parameters)
+        """Open a connection for LISTEN, outside the pool."""
+        return await AsyncConnection.connect(**connection_parameters(self._listen_url))
 
     async def _configure(self, connection: AsyncConnection) -> None:
         set_json_loads(partial(json.loads, parse_int=parse_number, parse_float=parse_number), connection)
@@ -93,6 +88,15 @@ class Database:
         except psycopg.Error:
             await self.pool.drain()  # after a restart of PostgreSQL, the other connections are broken too
             raise
+
+
+def connection_parameters(url: str) -> dict[str, Any]:
+    return {
+        **CONNECTION_DEFAULTS,
+        **conninfo_to_dict(url, client_encoding="UTF8"),
+        "autocommit": True,
+        "prepare_threshold": None,  # prepared statements fail behind a pooler, and after some migrations
+    }
 
 
 def parse_number(text: str) -> int | float | str:

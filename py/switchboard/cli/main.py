@@ -12,14 +12,12 @@ from switchboard.cli.connection import load_settings
 from switchboard.cli.migrate import migrate
 from switchboard.cli.serve import serve
 from switchboard.cli.up import up
-from switchboard.server.logs import configure_logging
 
 
 @click.group()
 @click.version_option(package_name="switchboard")
 def main() -> None:
     """A durable work queue for AI agents, in PostgreSQL."""
-    configure_logging()
 
 
 @main.command("up")

@@ -29,7 +29,7 @@ log = logging.getLogger(__name__)
 
 
 def create_app(settings: Settings, listener: Listener) -> Starlette:
-    database = Database(settings.database_url, settings.pool_size)
+    database = Database(settings.database_url, settings.pool_size, listen_url=settings.listen_url)
     keyring = Keyring(settings.encryption_keys)
     limits = RateLimits(settings.rate_limit)
     mcp = McpTransport(Operations(database, keyring, settings.base_url), listener, limits)

@@ -1,7 +1,9 @@
 """Logging without secrets, payloads or text from the database."""
 
+import json
 import logging
 import traceback
+from datetime import UTC, datetime
 from typing import Any
 
 
@@ -13,9 +15,25 @@ class RedactingFormatter(logging.Formatter):
         return "\n".join([type(error).__name__, *calls])
 
 
-def configure_logging() -> None:
+class JsonFormatter(RedactingFormatter):
+    def format(self, record: logging.LogRecord) -> str:
+        entry = {
+            "time": datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds"),
+            "level": record.levelname.lower(),
+            "logger": record.name,
+            "message": record.getMessage(),
+        }
+        if record.exc_info:
+            entry["exception"] = self.formatException(record.exc_info)
+        return json.dumps(entry)
+
+
+def configure_logging(log_level: str, log_format: str) -> None:
+    level = logging.getLevelNamesMapping()[log_level.upper()]
+    text_formatter = RedactingFormatter("%(asctime)s %(levelname)s %(message)s")
     handler = logging.StreamHandler()
-    handler.setFormatter(RedactingFormatter("%(asctime)s %(levelname)s %(message)s"))
-    logging.basicConfig(level=logging.WARNING, handlers=[handler])
-    logging.getLogger("switchboard").setLevel(logging.INFO)
+    handler.setFormatter(JsonFormatter() if log_format == "json" else text_formatter)
+    # Below WARNING, libraries log URLs and request bodies.
+    logging.basicConfig(level=max(level, logging.WARNING), handlers=[handler])
+    logging.getLogger("switchboard").setLevel(level)
     logging.getLogger("psycopg").setLevel(logging.CRITICAL)  # its warnings quote the database's messages

@@ -142,7 +142,7 @@ def test_secrets_and_database_messages_reach_neither_logs_nor_callers(admin, sta
 
 
 def test_every_setting_is_documented():
-    page = (Path(__file__).parents[3] / "docs/server.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/operations.md").read_text()
     assert set(re.findall(r"\| `SWITCHBOARD_(\w+)`", page)) == {name.upper() for name in Settings.model_fields}
 
 
