@@ -27,6 +27,7 @@ create table endpoints (
     retention_days   integer not null default 30,
     retention_rows   integer not null default 500000,     -- 0: no limit
     max_webhooks     integer not null default 10,
+    webhook_source_types text[],                          -- those that its agent may create; null: all but open
     channels         boolean not null default false,
     created_at       timestamptz not null,
     expires_at       timestamptz,

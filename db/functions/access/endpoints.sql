@@ -177,7 +177,8 @@ begin
         retention_rows = coalesce((p_settings->'retention_rows')::integer, e.retention_rows),
         max_webhooks   = coalesce((p_settings->'max_webhooks')::integer, e.max_webhooks),
         expires_at     = case when p_settings->'never_expires' = 'true' then null
-                              else coalesce(v_expires_at, e.expires_at) end
+                              else coalesce(v_expires_at, e.expires_at) end,
+        webhook_source_types = coalesce(text_array(p_settings->'webhook_source_types'), e.webhook_source_types)
     where e.id = p_endpoint_id;
     return refresh_endpoint(p_endpoint_id);
 end $$;
@@ -253,3 +254,8 @@ as $$
             'connected', max(c.last_used_at) > switchboard_private.now() - interval '5 minutes' is true)
     from credentials c where c.endpoint_id = p_endpoint.id
 $$;
+
+
+create or replace function switchboard_private.endpoint_slug(p_endpoint_id uuid) returns text
+language sql stable
+as $$ select e.slug from endpoints e where e.id = p_endpoint_id $$;

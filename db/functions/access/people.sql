@@ -39,6 +39,11 @@ as $$
 $$;
 
 
+create or replace function switchboard_private.op_whoami(p_request request) returns jsonb
+language sql
+as $$ select jsonb_build_object('human', find_human(requested_human(p_request)::text)) $$;
+
+
 create or replace function switchboard_private.find_human(p_name_or_id text) returns humans
 language plpgsql
 as $$

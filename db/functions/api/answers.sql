@@ -18,12 +18,13 @@ as $$ select jsonb_build_object('todo', todo_summary(p_todo)) $$;
 
 
 -- A whole todo, with what its previous attempt left. The payload gets what remains of p_bytes.
-create or replace function switchboard_private.todo_json(p_todo switchboard.todo, p_bytes integer default 30000)
+create or replace function switchboard_private.todo_json(
+    p_todo switchboard.todo, p_bytes integer, p_result_bytes integer)
 returns jsonb
 language plpgsql
 as $$
 declare
-    v_json jsonb := todo_summary(p_todo) || bounded_field('result', p_todo.result, 4000) || coalesce((
+    v_json jsonb := todo_summary(p_todo) || bounded_field('result', p_todo.result, p_result_bytes) || coalesce((
         select jsonb_build_object('previous',
             jsonb_strip_nulls(jsonb_build_object('outcome', a.outcome, 'ended_at', a.ended_at))
             || bounded_field('progress', to_jsonb(a.progress), 4100) || bounded_field('result', a.result, 2000))
@@ -34,18 +35,29 @@ begin
 end $$;
 
 
+-- Only agents get a cut payload or result.
+create or replace function switchboard_private.todo_for(
+    p_request request, p_todo switchboard.todo, p_bytes integer default 30000)
+returns jsonb
+language sql
+as $$
+    select case (p_request.caller).role when 'agent' then todo_json(p_todo, p_bytes, 4000)
+                else todo_json(p_todo, 10000000, 1000000) end
+$$;
+
+
 create or replace function switchboard_private.claim_answer(
-    p_endpoint endpoints, p_todo switchboard.todo, p_bytes integer default 30000)
+    p_request request, p_todo switchboard.todo, p_bytes integer default 30000)
 returns jsonb
 language plpgsql
 as $$
 declare
-    v_answer jsonb := jsonb_build_object('todo', todo_json(p_todo, p_bytes));
+    v_answer jsonb := jsonb_build_object('todo', todo_for(p_request, p_todo, p_bytes));
 begin
-    if p_todo.queue = any (p_endpoint.limited_queues) then
+    if p_todo.queue = any ((p_request.endpoint).limited_queues) then
         select v_answer || jsonb_build_object('admission', to_jsonb(b)) into v_answer
         from (select max_in_flight, in_flight, max_claims_per_window, used, remaining, window_resets_at
-              from read_budget(p_endpoint.id, p_todo.queue)) b;
+              from read_budget(p_todo.endpoint_id, p_todo.queue)) b;
     end if;
     return v_answer;
 end $$;

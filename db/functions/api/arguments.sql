@@ -72,3 +72,10 @@ as $$
     select coalesce(parse_uuid(coalesce(p_request.arguments->>'before', 'ffffffff-ffff-ffff-ffff-ffffffffffff')),
                     '00000000-0000-0000-0000-000000000000')
 $$;
+
+
+-- True if the caller left the filter out, or gave this value.
+create or replace function switchboard_private.matches_filter(p_request request, p_name text, p_value text)
+returns boolean
+language sql immutable
+as $$ select not p_request.arguments ? p_name or p_request.arguments->>p_name = p_value $$;

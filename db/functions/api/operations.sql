@@ -6,7 +6,7 @@
 --          of the operator's if it is left out. todo, webhook, hook, event: the endpoint that owns the argument "id".
 -- route    the HTTP method, and the path below /api/v1.
 --
--- Agents do not get the arguments "endpoint" and "force". Operators do not have to pass "lease_token".
+-- Agents do not get the arguments "endpoint", "force" and "search". Operators do not have to pass "lease_token".
 -- The server completes two keys of an answer: it fills in "signing_secret", and turns "path" into "url".
 
 delete from operations;
@@ -33,7 +33,7 @@ with register (name, access, target, route, command, required, optional, descrip
      '{id, lease_token}', '{available_at, delay_seconds, reason, force}',
      'Give a todo back without failing it. Without a time or delay, it can be claimed again at once.'),
     ('list_todos', 'default', 'endpoints', 'GET /todos', 'todo list',
-     '{}', '{endpoint, queue, state, limit, before, include_payload}',
+     '{}', '{endpoint, queue, state, search, limit, before, include_payload}',
      'List todos, newest first, without claiming them. If there are more, pass next_before as before.'),
     ('get_todo', 'default', 'todo', 'GET /todos/{id}', 'todo show',
      '{id}', '{field, offset}',
@@ -87,6 +87,9 @@ with register (name, access, target, route, command, required, optional, descrip
     ('list_webhooks', 'by_name', 'endpoints', 'GET /webhooks', 'webhook list',
      '{}', '{endpoint}',
      'List incoming webhooks, without their URLs and secrets.'),
+    ('get_webhook', 'operator', 'webhook', 'GET /webhooks/{id}', 'webhook show',
+     '{id}', '{}',
+     'Show an incoming webhook and its routes.'),
     ('update_webhook', 'operator', 'webhook', 'PATCH /webhooks/{id}', 'webhook update',
      '{id}', '{quarantine, dedupe_hours}',
      'Change the settings of an incoming webhook.'),
@@ -105,17 +108,20 @@ with register (name, access, target, route, command, required, optional, descrip
     ('remove_webhook_route', 'by_name', 'webhook', 'DELETE /webhooks/{id}/routes/{target}', 'route remove',
      '{id, target}', '{}',
      'Stop sending the deliveries of a webhook to another endpoint.'),
-    ('read_event', 'default', 'event', 'GET /events/{id}', 'event show',
+    ('read_event', 'default', 'event', 'GET /events/{id}/body', 'event read',
      '{id}', '{offset}',
      'Read the original body of a webhook delivery in pieces. Pass the event_id of a todo as id.'),
+    ('get_event', 'operator', 'event', 'GET /events/{id}', 'event show',
+     '{id}', '{}',
+     'Show a stored delivery with its headers and the state of its todo.'),
     ('list_events', 'operator', 'endpoints', 'GET /events', 'event list',
-     '{}', '{endpoint, limit, before}',
+     '{}', '{endpoint, webhook, limit, before}',
      'List stored deliveries, newest first.'),
     ('list_refused_deliveries', 'operator', 'endpoints', 'GET /refused-deliveries', 'event refused',
-     '{}', '{endpoint, limit, before}',
+     '{}', '{endpoint, webhook, limit, before}',
      'List refused deliveries with the reason, newest first.'),
     ('replay_event', 'operator', 'event', 'POST /events/{id}/replay', 'event replay',
-     '{id}', '{}',
+     '{id}', '{target}',
      'Create a new todo from a stored delivery, unless its todo is still live. The new todo skips quarantine.'),
 
     -- Notify hooks
@@ -152,7 +158,7 @@ with register (name, access, target, route, command, required, optional, descrip
      'Show the grant and the settings of an endpoint.'),
     ('update_endpoint', 'operator', 'endpoint', 'PATCH /endpoints/{endpoint}', 'endpoint grant',
      '{endpoint}', '{queues, operations, channels, lease_ttl_seconds, expires_at, never_expires, retention_days,
-                     retention_rows, max_webhooks}',
+                     retention_rows, max_webhooks, webhook_source_types}',
      'Change the grant or the settings of an endpoint. Anything that is left out stays as it is.'),
     ('rotate_credential', 'operator', 'endpoint', 'POST /endpoints/{endpoint}/rotate', 'endpoint rotate',
      '{endpoint}', '{grace_seconds}',
@@ -161,7 +167,7 @@ with register (name, access, target, route, command, required, optional, descrip
      '{endpoint}', '{}',
      'Revoke an endpoint permanently. Its live todos become dead letters.'),
     ('list_audit', 'operator', 'endpoints', 'GET /audit', 'endpoint audit',
-     '{}', '{endpoint, limit, before}',
+     '{}', '{endpoint, subject, limit, before}',
      'List who changed what, newest first.'),
     ('bind_login', 'administrator', 'endpoint', null, 'endpoint bind',
      '{endpoint, login}', '{}',
@@ -175,6 +181,9 @@ with register (name, access, target, route, command, required, optional, descrip
     ('list_humans', 'administrator', null, null, 'human list',
      '{}', '{}',
      'List people.'),
+    ('whoami', 'operator', null, 'GET /me', 'human show',
+     '{}', '{human}',
+     'Show the person in whose name you act.'),
     ('create_token', 'operator', null, 'POST /tokens', 'human token create',
      '{}', '{human, name, expires_at}',
      'Create an operator token. It is shown only once.'),
@@ -242,6 +251,8 @@ with register (name, access, target, route, command, required, optional, descrip
     ('retention_rows', 'integer', '{"minimum": 0, "maximum": 1000000}', '100000',
      'How many of each are kept; 0 for no limit.'),
     ('retry', 'boolean', '{}', 'false', 'false if another attempt cannot help.'),
+    ('search', 'string', '{"maxLength": 512}', 'timeout',
+     'The beginning of an id, an idempotency key, or words of the title, owner or error.'),
     ('signing_secret', 'string', '{}', 'whsec_ZXhhbXBsZS1leGFtcGxlLWV4YW1wbGUt',
      'Generated if left out. Generic and open webhooks have none.'),
     ('slug', 'string', '{}', 'reviewer', 'The name of the endpoint in its URL.'),
@@ -250,11 +261,17 @@ with register (name, access, target, route, command, required, optional, descrip
      '{"enum": ["github", "gitea", "stripe", "slack", "standard", "cairn", "generic", "open"]}', 'github',
      'The sender.'),
     ('state', 'string', '{"enum": ["pending", "claimed", "done", "failed"]}', 'failed', 'Only todos in this state.'),
+    ('subject', 'string', '{}', 'github', 'A queue, or the id of a todo, webhook, event or hook.'),
     ('target', 'string', '{}', 'reviewer', 'The slug or id of another endpoint of the same person.'),
     ('title', 'string', '{}', 'Review pull request 42', 'Cut to 500 characters.'),
     ('until', 'string', '{"format": "date-time"}', '2030-01-31T09:00:00Z', 'When the pause ends.'),
     ('url', 'string', '{"maxLength": 2000}', 'https://example.com/hooks/switchboard', 'The URL to call.'),
-    ('wait_seconds', 'integer', '{"minimum": 0, "maximum": 86400}', '30', 'Wait up to this long for work (cut to 50).')
+    ('wait_seconds', 'integer', '{"minimum": 0, "maximum": 86400}', '30',
+     'Wait up to this long for work (cut to 50).'),
+    ('webhook', 'string', '{}', '6f1c2a9e-3b7d-4c58-9a41-0d2e8b5f7c13', 'The id of an incoming webhook.'),
+    ('webhook_source_types', 'array', '{"items": {"type": "string",
+        "enum": ["github", "gitea", "stripe", "slack", "standard", "cairn", "generic"]}}', '["github"]',
+     'The senders for which the agent may create webhooks. Initially all.')
 
 -- The list of tools takes up an agent's context, so it has no examples and does not describe what is obvious.
 ), schemas (name, example, for_people, for_agents) as (
@@ -271,7 +288,7 @@ select r.name, r.access, r.target, split_part(r.route, ' ', 1), '/api/v1' || spl
        jsonb_build_object('type', 'object', 'properties', p.for_people, 'examples', array[p.example],
                           'required', array_remove(r.required::text[], 'lease_token')),
        case when r.access in ('default', 'by_name') then
-           jsonb_build_object('type', 'object', 'properties', p.for_agents - 'endpoint' - 'force',
+           jsonb_build_object('type', 'object', 'properties', p.for_agents - '{endpoint,force,search}'::text[],
                               'required', array_remove(r.required::text[], 'endpoint')) end
 from register r, lateral (
     -- An argument that is missing from the list above gives a null key, which fails the migration.

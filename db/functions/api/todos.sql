@@ -22,7 +22,7 @@ begin
     select * into v_todo from switchboard.claim_next(
         v_endpoint.slug, (p_request.caller).name, v_queues, (p_request.arguments->'lease_ttl_seconds')::integer);
     if found then
-        return '{"empty": false}' || claim_answer(v_endpoint, v_todo, p_bytes);
+        return '{"empty": false}' || claim_answer(p_request, v_todo, p_bytes);
     end if;
     return '{"empty": true}' || coalesce((
         select jsonb_build_object('deferred', jsonb_agg(deferral_json(b) || jsonb_build_object('pending', pending)))
@@ -36,7 +36,7 @@ end $$;
 create or replace function switchboard_private.op_claim(p_request request) returns jsonb
 language sql
 as $$
-    select claim_answer(p_request.endpoint, switchboard.claim((p_request.endpoint).slug, p_request.id,
+    select claim_answer(p_request, switchboard.claim((p_request.endpoint).slug, p_request.id,
         (p_request.caller).name, (p_request.arguments->'lease_ttl_seconds')::integer))
 $$;
 
@@ -112,7 +112,9 @@ declare
     v_todo switchboard.todo := read_todo((p_request.endpoint).id, visible_queues(p_request), p_request.id);
 begin
     if not p_request.arguments ?| '{field,offset}' then
-        return jsonb_build_object('todo', todo_json(v_todo) || todo_deferral(v_todo));
+        return jsonb_build_object('todo',
+            todo_for(p_request, v_todo) || todo_deferral(v_todo)
+            || jsonb_build_object('endpoint', (p_request.endpoint).slug));
     elsif p_request.arguments->>'field' = 'result' then
         -- A todo that is being retried has no result of its own, so this is the previous attempt's.
         return text_piece(coalesce(v_todo.result, (
@@ -148,10 +150,16 @@ begin
     for v_todo in
         select t.* from unnest(p_request.endpoint_ids) e,
             read_todos(e, v_queues, p_request.arguments->>'state', page_size(p_request) + 1, page_start(p_request)) t
-        order by t.id desc
+        where not p_request.arguments ? 'search'
+        union all
+        select t.* from unnest(p_request.endpoint_ids) e, search_todos(e, p_request.arguments->>'search', v_queue,
+            p_request.arguments->>'state', page_size(p_request) + 1, page_start(p_request)) t
+        where p_request.arguments ? 'search'
+        order by id desc
     loop
-        v_item := todo_deferral(v_todo) || case when p_request.arguments->'include_payload' = 'true'
-                                                then todo_json(v_todo, 28000) else todo_summary(v_todo) end;
+        v_item := todo_deferral(v_todo) || jsonb_build_object('endpoint', endpoint_slug(v_todo.endpoint_id))
+            || case when p_request.arguments->'include_payload' = 'true'
+                    then todo_json(v_todo, 28000, 4000) else todo_summary(v_todo) end;
         if jsonb_array_length(v_page) = page_size(p_request)
            or ((p_request.caller).role = 'agent' and octet_length((v_page || v_item)::text) > 30000) then
             return jsonb_build_object('todos', v_page, 'next_before', v_page -> -1 -> 'id');

@@ -4,8 +4,11 @@ create or replace function switchboard_private.op_list_events(p_request request)
 language sql
 as $$
     select jsonb_build_object('events', array(
-        select event_json(page.event) from unnest(p_request.endpoint_ids) endpoint, lateral (
-            select e.id, e as event from events e where e.endpoint_id = endpoint and e.id < page_start(p_request)
+        select event_json(page.event) || event_todo_json(page.event)
+        from unnest(p_request.endpoint_ids) endpoint, lateral (
+            select e.id, e as event from events e
+            where e.endpoint_id = endpoint and e.id < page_start(p_request)
+              and matches_filter(p_request, 'webhook', e.webhook_id::text)
             order by e.id desc limit page_size(p_request)) page
         order by page.id desc limit page_size(p_request)))
 $$;
@@ -15,9 +18,18 @@ create or replace function switchboard_private.op_list_refused_deliveries(p_requ
 language sql
 as $$
     select jsonb_build_object('refused_deliveries', array(
-        select to_jsonb(r) from refused_deliveries r
+        select to_jsonb(r) || jsonb_build_object('endpoint', endpoint_slug(r.endpoint_id)) from refused_deliveries r
         where r.endpoint_id = any (p_request.endpoint_ids) and r.id < page_start(p_request)
+          and matches_filter(p_request, 'webhook', r.webhook_id::text)
         order by r.id desc limit page_size(p_request)))
+$$;
+
+
+create or replace function switchboard_private.op_get_event(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('event', event_json(e) || event_todo_json(e) || jsonb_build_object('headers', e.headers))
+    from events e where e.endpoint_id = (p_request.endpoint).id and e.id = p_request.id
 $$;
 
 
@@ -47,19 +59,29 @@ create or replace function switchboard_private.op_replay_event(p_request request
 language plpgsql
 as $$
 declare
-    v_event events;
-    v_todo  switchboard.created_todo;
+    v_target endpoints := p_request.endpoint;
+    v_event  events;
+    v_todo   switchboard.created_todo;
 begin
     select * into v_event from events e
     where e.endpoint_id = (p_request.endpoint).id and e.id = p_request.id for update;
     if not found then
         perform raise_not_found('event');
     end if;
-    v_todo := add_todo(p_request.endpoint, todo_from_event(p_request.endpoint, v_event, parse_body(v_event)));
-    if v_todo.created then
-        update events e set todo_id = v_todo.id where e.endpoint_id = v_event.endpoint_id and e.id = v_event.id;
+    if p_request.arguments ? 'target' then
+        v_target := checked_target(p_request, v_event.queue);
     end if;
-    perform write_audit(p_request, v_event.id::text);
+    if v_target.id <> v_event.endpoint_id then  -- the target gets its own copy of the event
+        v_event.endpoint_id := v_target.id;
+        v_event.id          := new_id(switchboard_private.now());
+    end if;
+
+    v_todo := add_todo(v_target, todo_from_event(v_target, v_event, parse_body(v_event)));
+    if v_todo.created then
+        v_event.todo_id := v_todo.id;
+        insert into events values (v_event.*) on conflict (endpoint_id, id) do update set todo_id = v_todo.id;
+    end if;
+    perform write_audit(p_request, p_request.id::text, null, jsonb_build_object('todo_id', v_todo.id));
     return todo_answer(read_todo(v_event.endpoint_id, null, v_todo.id))
         || jsonb_build_object('created', v_todo.created);
 end $$;
@@ -72,5 +94,17 @@ as $$
         'id', p_event.id, 'endpoint_id', p_event.endpoint_id, 'webhook_id', p_event.webhook_id,
         'todo_id', p_event.todo_id, 'queue', p_event.queue, 'source_type', p_event.source_type,
         'delivery_id', p_event.delivery_id, 'event_type', p_event.event_type, 'received_at', p_event.received_at,
-        'bytes', octet_length(p_event.body))
+        'bytes', octet_length(p_event.body), 'endpoint', endpoint_slug(p_event.endpoint_id),
+        'trust_mode', sender_trust(p_event.source_type))
+$$;
+
+
+-- What became of an event. Empty if its todo has been pruned.
+create or replace function switchboard_private.event_todo_json(p_event events) returns jsonb
+language sql stable
+as $$
+    select coalesce((
+        select jsonb_build_object('title', t.title, 'todo_state', (as_todo(t)).state,
+                                  'in_quarantine', t.queue = 'quarantine' and t.finished_at is null)
+        from todos t where t.id = p_event.todo_id), '{}')
 $$;

@@ -13,6 +13,8 @@ begin
     perform check_active(v_endpoint), check_queue(v_endpoint, p_request.arguments->>'queue');
     if v_type = 'open' and (p_request.caller).role = 'agent' then
         perform raise_error('forbidden', 'only the endpoint''s owner can create an open webhook; use generic instead');
+    elsif v_type <> all (v_endpoint.webhook_source_types) and (p_request.caller).role = 'agent' then
+        perform raise_error('forbidden', 'this sender is not allowed; ask the owner to change webhook_source_types');
     elsif (select count(*) from webhooks w where w.endpoint_id = v_endpoint.id) >= v_endpoint.max_webhooks then
         perform raise_error('limit_exceeded', 'there are too many webhooks; delete one or raise max_webhooks');
     end if;
@@ -34,6 +36,14 @@ as $$
     select jsonb_build_object('webhooks', array(
         select webhook_json(w) from webhooks w where w.endpoint_id = any (p_request.endpoint_ids)
         order by w.created_at))
+$$;
+
+
+create or replace function switchboard_private.op_get_webhook(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('webhook', webhook_json(w)) || op_list_webhook_routes(p_request)
+    from webhooks w where w.endpoint_id = (p_request.endpoint).id and w.id = p_request.id
 $$;
 
 
@@ -86,12 +96,9 @@ language plpgsql
 as $$
 declare
     v_webhook webhooks  := lock_webhook(p_request);
-    v_target  endpoints := find_endpoint(p_request.arguments->>'target');
+    v_target  endpoints := checked_target(p_request, v_webhook.queue);
 begin
-    if (v_target.human_id = (p_request.endpoint).human_id and can_receive(v_target, v_webhook.queue)) is not true then
-        perform raise_error('forbidden', 'target must be an active endpoint of the same person that has the webhook''s '
-                                         'queue', '{"field": "target"}');
-    elsif v_target.id = any (v_webhook.routes || v_webhook.endpoint_id) then
+    if v_target.id = any (v_webhook.routes || v_webhook.endpoint_id) then
         return op_list_webhook_routes(p_request);
     elsif cardinality(v_webhook.routes) >= 31 then
         perform raise_error('limit_exceeded', 'a webhook can deliver to 32 endpoints; remove a route first');
@@ -134,6 +141,21 @@ as $$
 $$;
 
 
+-- The endpoint in the argument "target".
+create or replace function switchboard_private.checked_target(p_request request, p_queue text) returns endpoints
+language plpgsql
+as $$
+declare
+    v_target endpoints := find_endpoint(p_request.arguments->>'target');
+begin
+    if (v_target.human_id = (p_request.endpoint).human_id and can_receive(v_target, p_queue)) is not true then
+        perform raise_error('forbidden', 'target must be an active endpoint of the same person that has the webhook''s '
+                                         'queue', '{"field": "target"}');
+    end if;
+    return v_target;
+end $$;
+
+
 create or replace function switchboard_private.can_receive(p_endpoint endpoints, p_queue text) returns boolean
 language sql
 as $$ select p_endpoint.active_until > switchboard_private.now() and p_queue = any (p_endpoint.queues) $$;
@@ -158,8 +180,9 @@ create or replace function switchboard_private.webhook_json(p_webhook webhooks) 
 language sql stable
 as $$
     select jsonb_build_object(
-        'id', p_webhook.id, 'endpoint_id', p_webhook.endpoint_id, 'queue', p_webhook.queue,
-        'source_type', p_webhook.source_type, 'trust_mode', sender_trust(p_webhook.source_type),
+        'id', p_webhook.id, 'endpoint_id', p_webhook.endpoint_id, 'endpoint', endpoint_slug(p_webhook.endpoint_id),
+        'queue', p_webhook.queue, 'source_type', p_webhook.source_type,
+        'trust_mode', sender_trust(p_webhook.source_type),
         'quarantine', p_webhook.quarantine, 'dedupe_hours', p_webhook.dedupe_hours, 'created_at', p_webhook.created_at)
 $$;
 

@@ -37,7 +37,7 @@ select expect_error('an agent cannot name an endpoint in ' || name,
     ask('other', name, arguments || jsonb_build_object(key, value)), 'invalid_argument: endpoint')
 from cases where value = 'agent' and access <> 'operator';
 
-select is(ask(caller, name)::text ~ concat_ws('|', '"agent"', :'endpoint_id', ids.id), caller = 'ada',
+select is(ask(caller, name)::text ~ concat_ws('|', '"agent"', '"ada"', :'endpoint_id', ids.id), caller = 'ada',
           format('%s by %s shows Ada''s rows only to her', name, caller))
 from operations, ids, unnest('{ada,bob,other}'::text[]) caller
 where http_method = 'GET' and input_schema->'required' = '[]' and resource = 'tokens';
