@@ -13,7 +13,7 @@ from public, switchboard_readonly, switchboard_worker, switchboard_cron, switchb
 
 grant usage on schema switchboard to switchboard_readonly, switchboard_worker, switchboard_cron, switchboard_app;
 
-grant select on todos, attempts, queues, events, statistics, totals, jobs, operations
+grant select on todos, attempts, queues, events, statistics, totals, jobs, operations, answer_schemas
 to switchboard_readonly, switchboard_worker, switchboard_app;
 
 grant execute on function

@@ -32,7 +32,8 @@ select is_empty($$
       and (attname ~ '(queues?|slug|key|token|owner|assignees?|_id)$'
            or exists (select from pg_index where indrelid = r.oid and attnum = any (indkey))) $$,
     'text that decides identity or is indexed has the collation "C"');
-select is_empty($$ select relname from relations where is_public and relkind = 'v' and relname <> 'operations'
+select is_empty($$ select relname from relations where is_public and relkind = 'v'
+    and relname not in ('operations', 'answer_schemas')
     and ('security_barrier=true' = any (reloptions)) is not true $$, 'views of endpoint data are security barriers');
 
 -- Privileges

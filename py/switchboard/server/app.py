@@ -14,6 +14,7 @@ from starlette.responses import JSONResponse
 from starlette.routing import Route
 
 from switchboard.agents.transport import McpTransport
+from switchboard.api.rest import RestApi
 from switchboard.config import Settings
 from switchboard.crypto import Keyring
 from switchboard.database import Database
@@ -32,7 +33,8 @@ def create_app(settings: Settings, listener: Listener) -> Starlette:
     database = Database(settings.database_url, settings.pool_size, listen_url=settings.listen_url)
     keyring = Keyring(settings.encryption_keys)
     limits = RateLimits(settings.rate_limit)
-    mcp = McpTransport(Operations(database, keyring, settings.base_url), listener, limits)
+    operations = Operations(database, keyring, settings.base_url)
+    mcp = McpTransport(operations, listener, limits)
     webhooks = IncomingWebhooks(database, keyring, limits)
 
     @asynccontextmanager
@@ -51,6 +53,7 @@ def create_app(settings: Settings, listener: Listener) -> Starlette:
     return Starlette(
         routes=[
             Route("/mcp/{slug}", mcp, methods=["POST"]),
+            Route("/api/{path:any_path}", RestApi(operations, listener, limits)),
             Route("/webhooks/w/{token}", webhooks.receive, methods=["POST"]),
             Route("/healthz", report_health),
         ],

@@ -1,0 +1,97 @@
+"""/api/v1: authenticate an operator, find the operation of the route, and call it."""
+
+from collections.abc import Iterable
+from functools import partial
+
+from starlette.convertors import PathConvertor, register_url_convertor
+from starlette.requests import Request
+from starlette.responses import JSONResponse
+from starlette.types import Receive, Scope, Send
+
+from switchboard.agents.waiting import Waiter, WaitingClaims
+from switchboard.api.arguments import read_arguments, read_path
+from switchboard.api.openapi import build_document
+from switchboard.api.register import Register
+from switchboard.errors import CODES, HEADERS, ApiError
+from switchboard.operations import Caller, Json, Operations
+from switchboard.server.limits import RateLimits
+from switchboard.server.listener import Listener
+
+DOCUMENT_PATH = "/api/v1/openapi.json"
+
+
+class AnyPath(PathConvertor):
+    regex = "(?s:.*)"  # Starlette's own "path" does not match an encoded line break
+
+
+register_url_convertor("any_path", AnyPath())
+
+
+class RestApi:
+    def __init__(self, operations: Operations, listener: Listener, limits: RateLimits) -> None:
+        self._operations = operations
+        self._waiting = WaitingClaims(listener)
+        self._limits = limits
+        self._register = Register(operations.database)
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        serve = self._serve_document if scope["path"] == DOCUMENT_PATH else self._serve_operation
+        try:
+            response = await serve(Request(scope, receive))
+        except ApiError as error:
+            response = error.response()
+        response.headers.update({"Cache-Control": "no-store", "X-Content-Type-Options": "nosniff"})
+        await response(scope, receive, send)
+
+    async def _serve_document(self, request: Request) -> JSONResponse:
+        if request.method != "GET":
+            return refuse_method(["GET"])
+        self._limits.limit_failures(request)  # it needs no token, so it is limited by address
+        routes, answers = await self._register.routes(), await self._register.answer_schemas()
+        return JSONResponse(build_document(routes, answers, self._operations.base_url))
+
+    async def _serve_operation(self, request: Request) -> JSONResponse:
+        caller = await self._authenticate(request)
+        self._limits.limit_requests(caller.id)
+        routes = await self._register.find(read_path(request))
+        if not routes:
+            raise ApiError("not_found", f"There is no such path. See {DOCUMENT_PATH}.")
+        if request.method not in routes:
+            return refuse_method(routes)
+        route = routes[request.method]
+        return to_response(await self._call(request, caller, route.operation, await read_arguments(request, route)))
+
+    async def _authenticate(self, request: Request) -> Caller:
+        scheme, _, token = request.headers.get("authorization", "").partition(" ")
+        if scheme.lower() == "bearer":
+            caller = await self._operations.authenticate(token.strip())
+            if caller and caller.kind == "token":
+                return caller
+        self._limits.limit_failures(request)
+        raise ApiError("unauthenticated", "Send an operator token as Authorization: Bearer <token>.")
+
+    async def _call(self, request: Request, caller: Caller, operation: str, arguments: Json) -> Json:
+        call = partial(self._operations.call, caller, operation, arguments)
+        seconds = arguments.get("wait_seconds")
+        if operation != "claim_next" or not isinstance(seconds, int | float):
+            return await call()
+        # Notifications carry the id of an endpoint, but the argument may be its slug.
+        found = await self._operations.call(caller, "get_endpoint", {"endpoint": arguments.get("endpoint")})
+        if "error" in found:
+            return found
+        return await self._waiting.claim(Waiter(found["endpoint"]["id"], None, request.is_disconnected), call, seconds)
+
+
+def to_response(answer: Json) -> JSONResponse:
+    if "error" not in answer:
+        return JSONResponse(answer)
+    code = answer["error"]["code"]
+    _, status = CODES[code]
+    # The fixed Retry-After does not apply to a budget. That error has next_eligible_at instead.
+    return JSONResponse(answer, status, None if code == "deferred" else HEADERS.get(status))
+
+
+def refuse_method(methods: Iterable[str]) -> JSONResponse:
+    allowed = ", ".join(methods)
+    error = ApiError("invalid_argument", f"This method is not allowed for this path. Use one of: {allowed}.")
+    return JSONResponse(error.body(), 405, {"Allow": allowed})
