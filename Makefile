@@ -9,7 +9,7 @@ PYTEST := $(PY) -m pytest --quiet --numprocesses 2
 INSTALL := $(PY) -m pip install -qq --disable-pip-version-check --editable
 
 .DEFAULT_GOAL := help
-.PHONY: help up demo lint check test stress bench clean
+.PHONY: help up demo docs lint check test stress bench clean
 
 help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-8s %s\n", $$1, $$2 }' Makefile
@@ -19,6 +19,9 @@ up: $(RUN) ## Start PostgreSQL and the server, and print how to connect
 
 demo: $(RUN) ## Send a signed webhook and let an agent complete it, in a temporary database
 	@exec $(PY) examples/demo.py
+
+docs: $(RUN) ## Generate the pages in docs/reference
+	PYTHONPATH=py/tests $(PY) docs/reference/generate.py
 
 lint: $(DEV) ## Check style and types
 	$(PY) -m ruff check

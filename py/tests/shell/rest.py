@@ -62,7 +62,7 @@ def create_sample(operator, operation):
     operator.run("vend_endpoint", slug=slug, queues=["work"])
     queue = {"endpoint": slug, "queue": "work"}
     operator.run("set_admission_policy", **queue, policy={"max_claims_per_window": 99, "window": {"period": "day"}})
-    values = queue | {"queues": ["work"], "slug": f"new-{slug}", "url": HOOK_URL}
+    values = queue | {"queues": ["work"], "url": HOOK_URL, "human": operator.name}
     name, resource = operation["operationId"], operation["path"].split("/")[1]
     if resource in ("webhooks", "events", "refused-deliveries") or name == "release_quarantined":
         return values | create_delivery(operator, queue, resource)

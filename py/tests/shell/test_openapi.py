@@ -13,7 +13,14 @@ from shell.support import http
 
 pytestmark = pytest.mark.slow
 
-VALUES = {"title": "A todo", "source_type": "github", "max_in_flight": 0, "claim_next": True, "include_payload": True}
+VALUES = {
+    "slug": "new",
+    "title": "A todo",
+    "source_type": "github",
+    "max_in_flight": 0,
+    "claim_next": True,
+    "include_payload": True,
+}
 
 
 @pytest.fixture

@@ -1,11 +1,14 @@
 """The REST interface: authentication, arguments, errors and limits. test_openapi.py calls every operation."""
 
+import os
+import re
 import shutil
+import subprocess
 
 import psycopg
 import pytest
 
-from servers import lock
+from servers import ROOT, lock
 from shell.rest import Operator
 from shell.support import Admin, http, wait_until
 from switchboard.cli import migrate
@@ -140,3 +143,12 @@ def test_routes_follow_migrations_without_a_restart(empty_database_url, start_se
         migrate.migrate(empty_database_url)
     wait_until(lambda: operator.send("GET", "/echo?limit=3").json() == {"limit": 3})
     assert "/api/v1/echo" in http.get(f"{url}/api/v1/openapi.json").json()["paths"]
+
+
+@pytest.mark.slow
+def test_the_curl_examples_in_the_docs_work(admin, operator):
+    operator.run("update_endpoint", endpoint="agent", queues=["github"])
+    [examples] = re.findall(r"```sh\n(API=.*?)```", (ROOT / "docs/rest.md").read_text(), re.DOTALL)
+    script = examples.replace("http://127.0.0.1:8460", operator.base_url).replace("curl", "curl --fail-with-body")
+    subprocess.run(["sh", "-ec", script], env={"PATH": os.environ["PATH"], "TOKEN": operator.token}, check=True)
+    assert admin.column("select remaining from switchboard.admission_status('agent', 'github')") == [19]
