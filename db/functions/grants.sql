@@ -38,5 +38,5 @@ to switchboard_app;
 
 grant execute on function
     run, create_human, vend_endpoint, update_endpoint, rotate_credential, revoke_endpoint, bind_login, unbind_login,
-    set_admission_policy, clear_admission_policy, pause_queue, resume_queue
+    set_admission_policy, clear_admission_policy, pause_queue, resume_queue, list_secrets, replace_secret
 to switchboard_admin;

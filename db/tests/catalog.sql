@@ -49,7 +49,8 @@ create temp table allowed (roles, names) as values
     ('{admin,app}', '{authenticate, list_tools, call, find_webhook, receive_delivery, refuse_delivery, take_doorbells,
         take_hook_calls, finish_hook_call}'),
     ('{admin}', '{run, create_human, vend_endpoint, update_endpoint, rotate_credential, revoke_endpoint, bind_login,
-        unbind_login, set_admission_policy, clear_admission_policy, pause_queue, resume_queue}');
+        unbind_login, set_admission_policy, clear_admission_policy, pause_queue, resume_queue, list_secrets,
+        replace_secret}');
 select functions_are('switchboard', array(select unnest(names)::name from allowed));
 select line from unnest('{admin,app,worker,readonly,cron}'::text[]) short, concat('switchboard_', short) role,
 unnest(array[

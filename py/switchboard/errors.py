@@ -23,12 +23,13 @@ HEADERS = {401: {"WWW-Authenticate": "Bearer"}, 429: {"Retry-After": "1"}, 503: 
 
 
 class ApiError(Exception):
-    def __init__(self, code: str, message: str) -> None:
+    def __init__(self, code: str, message: str, details: dict[str, Any] | None = None) -> None:
         super().__init__(message)
         self.code = code
+        self.details = details or {}
 
     def body(self) -> dict[str, Any]:
-        return {"error": {"code": self.code, "message": str(self)}}
+        return {"error": {"code": self.code, "message": str(self), **self.details}}
 
     def response(self) -> JSONResponse:
         _, status = CODES[self.code]

@@ -59,11 +59,15 @@ class Operations:
             )
         except ApiError as error:
             return error.body()
-        if "signing_secret" in answer:
-            answer["signing_secret"] = secret
-        if "path" in answer:
-            answer["url"] = self.base_url + answer.pop("path")
-        return dict(order_keys(answer))
+        return complete_answer(answer, secret, self.base_url)
+
+
+def complete_answer(answer: Json, secret: str | None, base_url: str) -> Json:
+    if "signing_secret" in answer:
+        answer["signing_secret"] = secret
+    if "path" in answer:
+        answer["url"] = base_url + answer.pop("path")
+    return dict(order_keys(answer))
 
 
 def take_signing_secret(arguments: Json) -> str:

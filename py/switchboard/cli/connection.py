@@ -1,18 +1,18 @@
 """Gives a command its settings and its connection: to SWITCHBOARD_DATABASE_URL, or to the database of `up`."""
 
 import json
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
-from typing import Any
 
 import click
 import psycopg
-from psycopg.conninfo import conninfo_to_dict
 from psycopg.types.json import set_json_loads
 from pydantic import BaseModel, HttpUrl, ValidationError
 
 from switchboard.config import Settings
-from switchboard.database import parse_number
-from switchboard.errors import ApiError
+from switchboard.database import connection_parameters, parse_number, to_api_error
+from switchboard.errors import CODE_BY_SQLSTATE, ApiError
 from switchboard.server.logs import configure_logging
 
 RUNNING_FILE = "running.json"
@@ -39,11 +39,11 @@ def load_settings(*required: str) -> Settings:
     return settings
 
 
-def find_settings() -> Settings:
+def find_settings(*required: str) -> Settings:
     """Like load_settings, but without a database URL, use the database, key and address of `switchboard up`."""
     settings = load_settings()
     if settings.database_url:
-        return settings
+        return load_settings(*required)
     try:
         server = RunningServer.model_validate_json((settings.data_dir / "postgres" / RUNNING_FILE).read_bytes())
     except PermissionError:
@@ -59,16 +59,28 @@ def find_settings() -> Settings:
 
 def connect(settings: Settings) -> psycopg.Connection:
     """Open a connection that commits after each statement."""
-    parameters: dict[str, Any] = {
-        "application_name": "switchboard command",
-        "connect_timeout": 5,
-        **conninfo_to_dict(settings.database_url, client_encoding="UTF8"),
-    }
     try:
-        connection = psycopg.connect(**parameters, autocommit=True, prepare_threshold=None)
+        connection = psycopg.connect(**connection_parameters(settings.database_url))
     except psycopg.OperationalError as error:
         reason = str(error).splitlines()[0].rpartition("failed: ")[2].removeprefix("FATAL:").strip()
         message = f"Cannot connect to the database ({reason}). Start it, or correct SWITCHBOARD_DATABASE_URL."
         raise ApiError("unavailable", message) from None
     set_json_loads(partial(json.loads, parse_int=parse_number, parse_float=parse_number), connection)
     return connection
+
+
+@contextmanager
+def open_database(settings: Settings) -> Iterator[psycopg.Connection]:
+    """Like connect, but also report the errors of statements as ApiError."""
+    try:
+        with connect(settings) as connection:
+            yield connection
+    except (psycopg.errors.InvalidSchemaName, psycopg.errors.UndefinedTable, psycopg.errors.UndefinedFunction):
+        raise ApiError("unavailable", "The schema is missing or out of date. Run `switchboard migrate`.") from None
+    except psycopg.errors.InsufficientPrivilege:
+        raise ApiError("forbidden", "Permission denied. Use a login that is a member of switchboard_admin.") from None
+    except psycopg.Error as error:
+        if error.sqlstate not in CODE_BY_SQLSTATE:
+            raise to_api_error(error) from None
+        details = json.loads(error.diag.message_detail or "{}")
+        raise ApiError(CODE_BY_SQLSTATE[error.sqlstate], error.diag.message_primary or "", details) from None

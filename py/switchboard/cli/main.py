@@ -1,4 +1,7 @@
-"""The commands and their options. Exit status: 0 done, 1 failed, 2 wrong usage or settings."""
+"""The entry of all commands. Exit status: 0 done, 1 refused or failed, 2 wrong usage or settings.
+
+`up`, `serve` and `migrate` import their modules when they run, so that the other commands start quickly.
+"""
 
 import signal
 import sys
@@ -9,21 +12,48 @@ import click
 import psycopg
 
 from switchboard.cli.connection import load_settings
-from switchboard.cli.migrate import migrate
-from switchboard.cli.serve import serve
-from switchboard.cli.up import up
+from switchboard.cli.maintenance import maintenance_command
+from switchboard.cli.output import escape, print_json
+from switchboard.cli.parameters import json_option
+from switchboard.cli.register import RegisterGroup
+from switchboard.cli.secrets import secrets_group
+from switchboard.errors import ApiError
 
 
-@click.group()
+class MainGroup(RegisterGroup):
+    def invoke(self, ctx: click.Context) -> None:
+        as_json = "--json" in ctx.args  # needed even if the arguments cannot be parsed
+        try:
+            super().invoke(ctx)
+        except ApiError as error:
+            if not as_json:
+                raise click.ClickException(escape(str(error))) from None
+            print_json(error.body())
+            ctx.exit(1)
+        except click.ClickException as error:
+            if not as_json:
+                raise
+            code = "invalid_argument" if isinstance(error, click.UsageError) else "unavailable"
+            print_json(ApiError(code, error.format_message()).body())
+            ctx.exit(error.exit_code)
+
+
+@click.group(
+    cls=MainGroup,
+    commands=[maintenance_command, secrets_group],
+    context_settings={"help_option_names": ["--help", "-h"], "max_content_width": 120},
+)
 @click.version_option(package_name="switchboard")
 def main() -> None:
     """A durable work queue for AI agents, in PostgreSQL."""
 
 
-@main.command("up")
+@main.command("up", epilog="Example: SWITCHBOARD_PORT=9000 switchboard up")
 @click.option("--json", "as_json", is_flag=True, help="Print the connection details as one line of JSON.")
 def up_command(as_json: bool) -> None:
     """Run the server with an embedded PostgreSQL."""
+    from switchboard.cli.up import up
+
     settings = load_settings()
     if settings.database_url:
         raise click.UsageError("SWITCHBOARD_DATABASE_URL is set. Unset it, or use `migrate` and `serve` instead.")
@@ -32,19 +62,24 @@ def up_command(as_json: bool) -> None:
         up(settings, as_json)
 
 
-@main.command("serve")
+@main.command("serve", epilog="Example: SWITCHBOARD_HOST=0.0.0.0 switchboard serve")
 def serve_command() -> None:
     """Run the server on the database at SWITCHBOARD_DATABASE_URL."""
+    from switchboard.cli.serve import serve
+
     exit_on_signals()
     serve(load_settings("database_url", "encryption_keys"))
 
 
-@main.command("migrate")
-def migrate_command() -> None:
+@main.command("migrate", epilog="Example: SWITCHBOARD_DATABASE_URL=postgresql:///switchboard switchboard migrate")
+@json_option
+def migrate_command(as_json: bool) -> None:
     """Install or upgrade the database at SWITCHBOARD_DATABASE_URL."""
+    from switchboard.cli.migrate import migrate
+
     with report_errors():
         migrate(load_settings("database_url").database_url)
-    click.echo("The database is up to date.")
+    click.echo('{"up_to_date": true}' if as_json else "The database is up to date.")
 
 
 def exit_on_signals() -> None:

@@ -1,0 +1,135 @@
+"""Turns the schema of an operation into parameters: required arguments are positional, the others are options."""
+
+import json
+import shlex
+from typing import Any
+
+import click
+
+from switchboard.cli.output import escape
+from switchboard.operations import Json
+
+json_option = click.option("--json", "as_json", is_flag=True, help="Print the answer or the error as one line of JSON.")
+
+HIDDEN = {"offset", "wait_seconds"}  # commands read a text to its end, and only the server can wait for todos
+FILE_HELP = "Use @FILE to read a file, or - to read standard input."
+
+# The argument "policy" is a nested object, so it has options of its own.
+PERIODS = ["hour", "day", "week"]
+POLICY_EXAMPLE = ["--per-day", "20", "--tz", "Europe/Berlin", "--max-in-flight", "2"]
+POLICY_OPTIONS = [
+    *(click.Option([f"--per-{name}"], type=int, metavar="N", help=f"At most N claims per {name}.") for name in PERIODS),
+    click.Option(["--tz"], metavar="ZONE", help="The time zone of the window. Default UTC."),
+    click.Option(["--start"], metavar="HH:MM", help="When the window starts. Default 00:00."),
+    click.Option(["--weekday"], metavar="DAY", help="The first day of a weekly window, Mon to Sun."),
+    click.Option(["--max-in-flight"], type=int, metavar="N", help="At most N todos claimed at the same time."),
+]
+
+
+def build_parameters(schema: Json) -> list[click.Parameter]:
+    optional = sorted(set(schema["properties"]) - set(schema["required"]) - HIDDEN)
+    parameters: list[click.Parameter] = []
+    for name in schema["required"] + optional:
+        if name == "policy":
+            parameters += POLICY_OPTIONS
+        else:
+            parameters.append(build_parameter(name, schema["properties"][name], name in schema["required"]))
+    return parameters
+
+
+def build_parameter(name: str, schema: Json, required: bool) -> click.Parameter:
+    value_type, placeholder, hint = choose_type(name, schema)
+    description = escape(f"{schema['description']} {hint}").strip()
+    if required:
+        return click.Argument([name], type=value_type, metavar=name.upper(), help=description)
+    flag = name.replace("_", "-")
+    if schema["type"] == "boolean":
+        return click.Option([f"--{flag}/--no-{flag}"], default=None, help=description)
+    is_list = schema["type"] == "array"
+    return click.Option([f"--{flag}"], type=value_type, metavar=placeholder, multiple=is_list, help=description)
+
+
+def choose_type(name: str, schema: Json) -> tuple[Any, str, str]:
+    """Return what converts the value, its placeholder, and a sentence for the help."""
+    match schema:
+        case {"enum": choices}:
+            return click.Choice(choices), name.upper(), f"One of: {', '.join(choices)}."
+        case {"format": "date-time"}:
+            return str, "TIME", f"For example {schema['examples'][0]}."
+        case {"type": "integer"}:
+            return int, "N", ""
+        case {"type": "boolean"}:
+            return bool, "BOOLEAN", ""
+        case {"type": "array"}:
+            return str, "LIST", "Separate them with commas."
+        case {"type": "object"}:
+            return str, "JSON", FILE_HELP
+    return str, "TEXT", FILE_HELP if name == "signing_secret" else ""
+
+
+def build_arguments(schema: Json, values: dict[str, Any]) -> Json:
+    """Turn the values that click has parsed into the arguments of the operation."""
+    given = {name: value for name, value in values.items() if value not in (None, ())}
+    properties = schema["properties"]
+    arguments = {name: parse_value(name, properties[name], given[name]) for name in given if name in properties}
+    if "policy" in properties:
+        arguments["policy"] = build_policy(given)
+    return arguments
+
+
+def parse_value(name: str, schema: Json, value: Any) -> Any:
+    if schema["type"] == "array":
+        text = value if isinstance(value, str) else ",".join(value)  # an option can be repeated
+        return [item.strip() for item in text.split(",")]
+    if schema["type"] == "object":
+        try:
+            return json.loads(read_value(name, value))
+        except (ValueError, RecursionError) as error:
+            raise click.UsageError(f"{name} is not valid JSON: {error}.") from None
+    return read_value(name, value) if name == "signing_secret" else value
+
+
+def read_value(name: str, value: str) -> str:
+    if value == "-" or value.startswith("@"):
+        try:
+            with click.open_file(value.removeprefix("@"), "rb") as file:
+                value = file.read().decode().rstrip("\r\n")
+        except (OSError, UnicodeError):
+            raise click.UsageError(f"Cannot read {name}. Check that the file is readable and in UTF-8.") from None
+    if not value:
+        raise click.UsageError(f"{name} is empty. Give a value, or leave it out.")
+    return value
+
+
+def build_policy(given: dict[str, Any]) -> Json:
+    periods = [period for period in PERIODS if f"per_{period}" in given]
+    window = {name: given[name] for name in ("tz", "start", "weekday") if name in given}
+    policy = {"max_in_flight": given["max_in_flight"]} if "max_in_flight" in given else {}
+    if len(periods) == 1:
+        return policy | {"max_claims_per_window": given[f"per_{periods[0]}"], "window": window | {"period": periods[0]}}
+    if periods or window or not policy:
+        raise click.UsageError("Give exactly one of --per-hour, --per-day and --per-week, or only --max-in-flight.")
+    return policy
+
+
+def format_example(schema: Json) -> str:
+    example = schema["examples"][0]
+    optional = sorted(set(example) - set(schema["required"]) - HIDDEN)
+    words = []
+    for name in schema["required"] + optional:
+        value, flag = example[name], name.replace("_", "-")
+        if name == "policy":
+            words += POLICY_EXAMPLE
+        elif name in schema["required"]:
+            words.append(format_word(value))
+        elif isinstance(value, bool):
+            words.append(f"--{flag}" if value else f"--no-{flag}")
+        else:
+            words += [f"--{flag}", format_word(value)]
+    return shlex.join(words)
+
+
+def format_word(value: Any) -> str:
+    if isinstance(value, list):
+        return ",".join(value)
+    return value if isinstance(value, str) else json.dumps(value)
