@@ -87,6 +87,17 @@ def test_other_users_and_a_second_start_are_kept_out(up, data_dir):
     assert [name for name, secret in secrets.items() if secret in log] == []
 
 
+def test_commands_use_the_database_key_and_address_of_the_running_server(up, data_dir):
+    process = up("--json")
+    process.stdout.readline()
+    command = [*SWITCHBOARD, "webhook", "create", "agent", "github", "github", "--json"]
+    webhook = json.loads(subprocess.check_output(command, env=environment(data_dir=data_dir)))
+    assert Sender(webhook["url"], webhook["signing_secret"]).deliver().status_code == 202
+    process.terminate()
+    process.wait(30)
+    assert "Run `switchboard up`" in fail_to_run("maintenance", data_dir=data_dir)
+
+
 def test_killing_the_server_or_postgres_loses_nothing_acknowledged(up, data_dir, threads):
     delivered, completed = [], []
 
