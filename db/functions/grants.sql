@@ -21,6 +21,8 @@ grant execute on function
     switchboard_private.as_todo, switchboard_private.now  -- views call functions with the rights of their reader
 to switchboard_readonly, switchboard_worker, switchboard_app;
 
+grant execute on function metrics, diagnose to switchboard_readonly, switchboard_app;
+
 grant execute on function
     create_todo, create_todos, claim_next, claim, heartbeat, complete, complete_batch, complete_and_claim_next, fail,
     release, retry, retry_failed, admit_claim

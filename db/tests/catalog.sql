@@ -42,6 +42,7 @@ select expect('one role owns everything',
 create temp table allowed (roles, names) as values
     ('{admin,app,worker,readonly}'::text[],
      '{get_todo, list_todos, todo_history, admission_status, admission_window}'::text[]),
+    ('{admin,app,readonly}', '{metrics, diagnose}'),
     ('{admin,app,worker}', '{create_todo, create_todos, claim_next, claim, heartbeat, complete, complete_batch,
         complete_and_claim_next, fail, release, retry, retry_failed, admit_claim}'),
     ('{admin,app,cron}', '{reap_expired, requeue_due_retries, sweep_stalled, reopen_admission, retire_endpoints,

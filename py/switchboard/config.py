@@ -27,6 +27,7 @@ class Settings(BaseSettings):
     encryption_keys: str = Field(default="", repr=False)
     log_level: Literal["debug", "info", "warning", "error"] = "info"
     log_format: Literal["text", "json"] = "text"
+    metrics_token: str = Field(default="", min_length=16, repr=False)
     host: str = "127.0.0.1"
     port: int = Field(default=8460, ge=0, le=65535)
     public_url: HttpUrl | None = None

@@ -1,5 +1,31 @@
 -- What needs attention, for operators and for `switchboard doctor`.
 
+create or replace function switchboard.diagnose()
+returns table (name text, severity text, problem text, advice text, subjects text[])
+language sql security definer
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+as $$
+    values
+        ('maintenance', 'error', 'Jobs have not run for three minutes',
+         'Start a server. If one is running, look for failed jobs in its log.',
+         array(select j.name from switchboard.jobs j where j.late order by 1)),
+        ('budgets', 'error', 'Budgets use a time zone that no longer exists',
+         'Set them again with `switchboard queue budget set`.',
+         array(select (b.endpoint).slug || '/' || b.queue from active_budgets() b
+               where b.status = 'admission_unavailable' order by 1)),
+        ('hooks', 'warning', 'Endpoints have failing notify hooks',
+         'Find them with `switchboard hook list`, and repair or delete them.',
+         array(select distinct h.endpoint from failing_hooks() h order by 1)),
+        ('queues', 'warning', 'Queues are stalled', 'Start their workers. `switchboard health` has the details.',
+         array(select s.endpoint || '/' || s.queue from unattended_queues(array(select id from endpoints)) s
+               order by s.waiting_since))
+$$;
+
+comment on function switchboard.diagnose is
+'Returns one row for each check of maintenance, budgets, notify hooks and queues. subjects lists what has the problem;
+it is empty if the check passed. `switchboard doctor` shows these checks together with its own.';
+
+
 create or replace function switchboard_private.op_get_health(p_request request) returns jsonb
 language sql
 as $$
@@ -29,3 +55,20 @@ begin
       and not exists (select from claimed_todos(e.id) c where c.queue = q and c.claimed_at > v_since)
       and (e.id, q) not in (select c.endpoint_id, c.queue from last_claims() c where c.claimed_at > v_since);
 end $$;
+
+
+create or replace function switchboard_private.failing_hooks() returns table (endpoint text, id uuid)
+language sql
+as $$
+    select e.slug, h.id from endpoints e join notify_hooks h on h.endpoint_id = e.id
+    where e.active_until > switchboard_private.now() and h.failing_since is not null
+$$;
+
+
+create or replace function switchboard_private.active_budgets()
+returns table (endpoint endpoints, queue text, status text)
+language sql
+as $$
+    select e, q, b.status from endpoints e, unnest(e.limited_queues) q, read_budget(e.id, q, p_limits_only => true) b
+    where e.active_until > switchboard_private.now() and q = any (e.queues)
+$$;

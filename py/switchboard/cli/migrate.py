@@ -1,6 +1,7 @@
 """Install or upgrade the database: roles and schemas, tables and functions, then the pg_cron jobs."""
 
 import glob
+import hashlib
 import logging
 import time
 from collections.abc import Callable
@@ -65,6 +66,13 @@ def apply_migrations(database_url: str) -> None:
                 backend.mark_one(migration, log=False)
             for hook in migrations.post_apply:
                 hook.process_steps(backend, "apply")
+            backend.execute(f"comment on schema switchboard_migrations is '{schema_checksum()}'")
+
+
+def schema_checksum() -> str:
+    """Identifies the tables and functions of this version. `doctor` compares it with the installed one."""
+    files = sorted([*DB.glob("migrations/*.sql"), *DB.glob("functions/**/*.sql")])
+    return hashlib.sha256(b"".join(file.read_bytes() for file in files)).hexdigest()
 
 
 def connect_as_owner(database_url: str) -> Any:

@@ -24,6 +24,7 @@ from switchboard.server.limits import RateLimits
 from switchboard.server.listener import Listener
 from switchboard.server.maintenance import run_maintenance
 from switchboard.server.middleware import HostAndOriginCheck
+from switchboard.server.monitoring import Monitoring
 from switchboard.webhooks.incoming import IncomingWebhooks
 
 log = logging.getLogger(__name__)
@@ -55,7 +56,7 @@ def create_app(settings: Settings, listener: Listener) -> Starlette:
             Route("/mcp/{slug}", mcp, methods=["POST"]),
             Route("/api/{path:any_path}", RestApi(operations, listener, limits)),
             Route("/webhooks/w/{token}", webhooks.receive, methods=["POST"]),
-            Route("/healthz", report_health),
+            *Monitoring(database, limits, settings.metrics_token).routes,
         ],
         middleware=[Middleware(HostAndOriginCheck, settings)],
         exception_handlers={ApiError: report_error},
@@ -67,10 +68,6 @@ async def stop_task(task: asyncio.Task[None]) -> None:
     """Cancel until the task ends. On Python 3.11, a cancellation is lost if it arrives with a pooled connection."""
     while task.cancel():
         await asyncio.wait([task], timeout=1)
-
-
-async def report_health(_: Request) -> JSONResponse:
-    return JSONResponse({"status": "ok"})
 
 
 async def report_error(_: Request, error: Exception) -> JSONResponse:

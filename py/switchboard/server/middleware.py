@@ -19,8 +19,9 @@ class HostAndOriginCheck:
         self._public_origin = f"{public.scheme}://{public.netloc}"
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        # Load balancers call /healthz by IP address.
-        if scope["type"] == "http" and scope["path"] != "/healthz" and (problem := self._check(Headers(scope=scope))):
+        # Load balancers and Prometheus call servers by IP address.
+        is_checked = scope["type"] == "http" and scope["path"] not in ("/healthz", "/readyz", "/metrics")
+        if is_checked and (problem := self._check(Headers(scope=scope))):
             await ApiError("forbidden", problem).response()(scope, receive, send)
         else:
             await self._app(scope, receive, send)

@@ -222,6 +222,14 @@ def test_a_list_reads_only_its_page(large: Session) -> None:
         assert min(measure(large, "list_todos('agent', 'q3', %s)", state)[0] for _ in range(2)) <= 10 * 50, state
 
 
+def test_metrics_count_from_indexes(large: Session) -> None:
+    large.execute("select pause_queue('agent', 'q0')")
+    for collector in "queues", "totals", "admission", "notifications", "maintenance":
+        buffers = min(measure(large, "metrics(%s)", collector)[0] for _ in range(2))
+        print(f"{collector}: {buffers} buffers")
+        assert buffers <= 500 + PENDING // 30, collector
+
+
 def test_revoking_leaves_the_backlog_to_maintenance(large: Session) -> None:
     credential = large.value("select rotate_credential('agent')")
     large.execute("select revoke_endpoint('agent')")
