@@ -1,6 +1,6 @@
 """The entry of all commands. Exit status: 0 done, 1 refused or failed, 2 wrong usage or settings.
 
-`up`, `serve` and `migrate` import their modules when they run, so that the other commands start quickly.
+The commands in this file import their modules when they run, so that the other commands start quickly.
 """
 
 import signal
@@ -80,6 +80,15 @@ def migrate_command(as_json: bool) -> None:
     with report_errors():
         migrate(load_settings("database_url").database_url)
     click.echo('{"up_to_date": true}' if as_json else "The database is up to date.")
+
+
+@main.command("doctor", epilog="Example: switchboard doctor --json")
+@json_option
+def doctor_command(as_json: bool) -> None:
+    """Check the database and the server, and say what to do about each problem."""
+    from switchboard.cli.doctor import doctor
+
+    sys.exit(0 if doctor(as_json) else 1)
 
 
 def exit_on_signals() -> None:
