@@ -7,11 +7,11 @@ import math
 import re
 from functools import partial
 from typing import Any
-from weakref import WeakValueDictionary
+from weakref import WeakSet, WeakValueDictionary
 
 import psycopg
-from psycopg import AsyncConnection
-from psycopg.abc import QueryNoTemplate
+from psycopg import AsyncConnection, AsyncCursor
+from psycopg.abc import Params, QueryNoTemplate
 from psycopg.conninfo import conninfo_to_dict
 from psycopg.types.json import set_json_loads
 from psycopg_pool import AsyncConnectionPool
@@ -36,7 +36,9 @@ class Database:
     def __init__(self, url: str, pool_size: int, timeout_seconds: int = 10, listen_url: str = "") -> None:
         self._timeout_seconds = timeout_seconds
         self._shares: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
-        self._listen_url = listen_url or url
+        self._behind_pooler: WeakSet[AsyncConnection] = WeakSet()
+        self._url = url
+        self._listen_url = listen_url
         self.pool = AsyncConnectionPool(
             kwargs=connection_parameters(url),
             min_size=1,
@@ -52,7 +54,7 @@ class Database:
         try:
             # statement_timeout comes first. This timeout is for a server that has stopped responding.
             async with asyncio.timeout(2 * self._timeout_seconds), self.pool.connection() as connection:
-                cursor = await connection.execute(query, parameters)
+                cursor = await self._execute(connection, query, parameters)
                 return await cursor.fetchall()
         except (psycopg.Error, TimeoutError) as error:
             raise to_api_error(error) from None
@@ -75,10 +77,26 @@ class Database:
 
     async def connect(self) -> AsyncConnection:
         """Open a connection for LISTEN, outside the pool."""
-        return await AsyncConnection.connect(**connection_parameters(self._listen_url))
+        return await AsyncConnection.connect(**connection_parameters(self._listen_url or self._url))
+
+    async def can_listen(self, connection: AsyncConnection) -> bool:
+        """In transaction mode, a pooler would send the notifications to other clients. Its mode cannot be detected."""
+        return bool(self._listen_url) or not await is_behind_pooler(connection)
+
+    async def _execute(self, connection: AsyncConnection, query: QueryNoTemplate, parameters: Params) -> AsyncCursor:
+        if connection not in self._behind_pooler:
+            return await connection.execute(query, parameters)
+        # Other clients share the session, so the settings must end with the transaction.
+        async with connection.pipeline():  # one transaction and one round trip
+            await connection.execute("set transaction_isolation = 'read committed'")
+            await connection.execute("select set_config('statement_timeout', %s, true)", [f"{self._timeout_seconds}s"])
+            return await connection.execute(query, parameters)
 
     async def _configure(self, connection: AsyncConnection) -> None:
         set_json_loads(partial(json.loads, parse_int=parse_number, parse_float=parse_number), connection)
+        if await is_behind_pooler(connection):
+            self._behind_pooler.add(connection)
+            return
         await connection.execute("set default_transaction_isolation = 'read committed'")
         await connection.execute("select set_config('statement_timeout', %s, false)", [f"{self._timeout_seconds}s"])
 
@@ -88,6 +106,12 @@ class Database:
         except psycopg.Error:
             await self.pool.drain()  # after a restart of PostgreSQL, the other connections are broken too
             raise
+
+
+async def is_behind_pooler(connection: AsyncConnection) -> bool:
+    """At login, a pooler such as PgBouncer reports a process id that differs from PostgreSQL's."""
+    cursor = await connection.execute("select pg_backend_pid()")
+    return await cursor.fetchone() != (connection.info.backend_pid,)
 
 
 def connection_parameters(url: str) -> dict[str, Any]:

@@ -6,7 +6,7 @@ from servers import PACKAGES
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--postgres", type=int, choices=[15, 18], default=15, help="the PostgreSQL version to test on")
+    parser.addoption("--postgres", type=int, choices=range(15, 19), default=15, help="the PostgreSQL version")
     parser.addoption("--update-expected", action="store_true", help="rewrite the .out files of the isolation specs")
 
 

@@ -25,7 +25,13 @@ OWNER_OPTIONS = "-c role=switchboard_owner -c search_path=switchboard_migrations
 ATTEMPTS = 60
 LOCK_ERRORS = (errors.LockNotAvailable, errors.DeadlockDetected)
 # Raised when two sessions create or alter the same role, schema or table at once.
-CATALOG_RACES = (errors.UniqueViolation, errors.DuplicateObject, errors.DuplicateTable, errors.InternalError_)
+CATALOG_RACES = (
+    errors.UniqueViolation,
+    errors.DuplicateObject,
+    errors.DuplicateSchema,
+    errors.DuplicateTable,
+    errors.InternalError_,
+)
 
 # A table lock ends with its session, unlike yoyo's lock row. Unlike an advisory lock, workers cannot take it.
 CREATE_LOCK_TABLE = """
@@ -42,6 +48,8 @@ TAKE_LOCK = """
 
 def migrate(database_url: str) -> None:
     """Bring the database up to date. Safe to repeat, to interrupt, and to run from several places at once."""
+    if not accepts_session_options(database_url):
+        raise ClickException("Cannot migrate through a connection pooler. Connect directly to PostgreSQL.")
     with psycopg.connect(database_url, autocommit=True, client_encoding="UTF8") as connection:
         retry(lambda: connection.execute((DB / "bootstrap.sql").read_bytes()), CATALOG_RACES + LOCK_ERRORS)
         retry(lambda: connection.execute(CREATE_LOCK_TABLE), CATALOG_RACES)
@@ -50,6 +58,22 @@ def migrate(database_url: str) -> None:
             retry(lambda: apply_migrations(database_url), LOCK_ERRORS)
             connection.add_notice_handler(lambda notice: log.warning("%s", notice.message_primary))
             connection.execute((DB / "cron.sql").read_bytes())
+
+
+def accepts_session_options(database_url: str) -> bool:
+    """A pooler refuses or ignores options. Without OWNER_OPTIONS, the tables would get the wrong owner."""
+    try:
+        with psycopg.connect(**with_options(database_url, "-c lock_timeout=123ms")) as connection:
+            return connection.execute("show lock_timeout").fetchone() == ("123ms",)
+    except psycopg.OperationalError as error:
+        if "unsupported startup parameter" in str(error):
+            return False
+        raise
+
+
+def with_options(database_url: str, options: str) -> dict[str, Any]:
+    parameters = conninfo_to_dict(database_url, client_encoding="UTF8")
+    return parameters | {"options": f"{parameters.get('options', '')} {options}"}
 
 
 def apply_migrations(database_url: str) -> None:
@@ -76,8 +100,7 @@ def schema_checksum() -> str:
 
 
 def connect_as_owner(database_url: str) -> Any:
-    parameters = conninfo_to_dict(database_url, client_encoding="UTF8")
-    parameters["options"] = f"{parameters.get('options', '')} {OWNER_OPTIONS} -c standard_conforming_strings=on"
+    parameters = with_options(database_url, f"{OWNER_OPTIONS} -c standard_conforming_strings=on")
     return get_backend(f"postgresql+psycopg://?{urlencode(parameters)}")
 
 

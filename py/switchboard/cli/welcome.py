@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from pydantic import BaseModel
 
-from switchboard.embedded.files import PSQL
+from switchboard.embedded.files import BIN, find_site_packages
 
 EXAMPLE_BODY = '{"action":"opened","issue":{"number":1,"title":"Say hello"},"repository":{"full_name":"acme/app"}}'
 
@@ -23,6 +23,7 @@ class ConnectionDetails(BaseModel):
 
 
 def format_welcome(details: ConnectionDetails) -> str:
+    psql = find_site_packages() / BIN / "psql"
     database = urlsplit(details.database_url)
     return f"""
 Switchboard is running.
@@ -35,7 +36,7 @@ Switchboard is running.
 
 4. Open psql, and try: select title, state from switchboard.todos;
 
-   PGPASSWORD={database.password} {shlex.quote(str(PSQL))} \\
+   PGPASSWORD={database.password} {shlex.quote(str(psql))} \\
      -h 127.0.0.1 -p {database.port} -U postgres -v SHOW_CONTEXT=never switchboard
 
 The data is in {details.folder}. Press Ctrl-C to stop.

@@ -51,6 +51,9 @@ class Listener:
         while True:
             try:
                 async with await database.connect() as connection:
+                    if not await database.can_listen(connection):
+                        log.warning("Polling for todos, because of a connection pooler. Set SWITCHBOARD_LISTEN_URL.")
+                        return
                     await connection.execute("listen todo_ready; listen switchboard_control")
                     self._notify(None)  # covers what happened while nobody was listening
                     async for notification in connection.notifies():
