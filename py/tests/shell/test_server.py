@@ -1,5 +1,6 @@
 """Limits, outages, maintenance and logs."""
 
+import json
 import re
 from dataclasses import replace
 from pathlib import Path
@@ -114,8 +115,12 @@ def test_an_agent_keeps_its_lease_when_the_server_is_killed(admin, start_process
 
 
 @pytest.mark.slow
-def test_secrets_and_database_messages_reach_neither_logs_nor_callers(admin, start_process, server_settings, tmp_path):
-    process, url = start_process(database_url=server_settings["database_url"] + " password=confidential")
+@pytest.mark.parametrize("log_format", ["text", "json"])
+def test_secrets_and_database_messages_reach_neither_logs_nor_callers(
+    log_format, admin, start_process, server_settings, tmp_path
+):
+    database_url = server_settings["database_url"] + " password=confidential"
+    process, url = start_process(database_url=database_url, log_format=log_format, log_level="debug")
     agent = admin.vend(url)
     sender = agent.create_webhook()
     sender.deliver(b'{"text": "confidential"}')
@@ -137,8 +142,18 @@ def test_secrets_and_database_messages_reach_neither_logs_nor_callers(admin, sta
     log = (tmp_path / "server.log").read_text()
     assert f"{sender.webhook_id}: invalid_signature" in log
     assert "TypeError" in log
+    if log_format == "json":
+        assert {"info", "error"} <= {json.loads(line)["level"] for line in log.splitlines()}
     secrets = [agent.credential, sender.secret, sender.url.rpartition("/")[2], todo["lease_token"], KEY]
     assert [text for text in [*secrets, "confidential", "site-packages"] if text in log] == []
+
+
+@pytest.mark.slow
+def test_a_setting_is_read_from_a_secret_file(admin, start_process, server_settings, tmp_path, monkeypatch):
+    (tmp_path / "switchboard_database_url").write_text(server_settings["database_url"] + "\n")
+    monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(tmp_path))
+    _, url = start_process(database_url="")
+    assert admin.vend(url).call("claim_next")["empty"]
 
 
 def test_every_setting_is_documented():
