@@ -17,6 +17,16 @@ create table humans (
     created_at timestamptz not null
 );
 
+-- The accounts at an OpenID Connect provider with which people sign in.
+create table identities (
+    id         uuid primary key default gen_random_uuid(),
+    human_id   uuid not null references humans,
+    issuer     text collate "C" not null,
+    subject    text collate "C" not null,
+    created_at timestamptz not null,
+    unique (issuer, subject)
+);
+
 create table endpoints (
     id               uuid primary key default gen_random_uuid(),
     human_id         uuid not null references humans,
@@ -49,6 +59,7 @@ create table credentials (
     human_id     uuid not null references humans,
     endpoint_id  uuid references endpoints,
     parent_id    uuid references credentials on delete cascade,  -- the token that started a session
+    identity_id  uuid references identities on delete cascade,   -- or the identity that did
     name         text,
     created_at   timestamptz not null,
     expires_at   timestamptz,

@@ -35,6 +35,9 @@ class Settings(BaseSettings):
     trusted_proxies: str = ""
     pool_size: int = Field(default=10, ge=1)
     rate_limit: int = Field(default=200, ge=1)
+    oidc_issuer: str = ""
+    oidc_client_id: str = ""
+    oidc_client_secret: str = Field(default="", repr=False)
     data_dir: Path = Path(".switchboard")
 
     @property

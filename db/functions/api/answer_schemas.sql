@@ -47,6 +47,7 @@ with answers (names, fields) as (values
         active boolean, connected boolean, last_seen_at time?'),
     ('AuditEntry', 'id uuid, human_id uuid, endpoint_id uuid?, created_at time, actor string, operation string,
         subject string?, before any?, after any?, endpoint string?'),
+    ('Session', 'id uuid, signed_in_with string, created_at time, last_used_at time, expires_at time'),
     ('Token', 'id uuid, name string?, created_at time, expires_at time?, last_used_at time?'),
     ('Human', 'id uuid, name string, created_at time'),
     ('Job', 'name string, last_run_at time?, late boolean'),
@@ -101,7 +102,8 @@ with answers (names, fields) as (values
     ('whoami', 'human Human'),
     ('create_token', 'id uuid, token string'),
     ('list_tokens', 'tokens Token[]'),
-    ('revoke_token', 'revoked boolean')
+    ('list_sessions', 'sessions Session[]'),
+    ('revoke_token revoke_session revoke_sessions', 'revoked boolean')
 
 ), parsed as (
     select name, part[1] as field, part[2] as type, part[3] is not null as is_array, part[4] is not null as is_optional

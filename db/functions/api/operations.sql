@@ -192,10 +192,34 @@ with register (name, access, target, route, command, required, optional, descrip
      'List the operator tokens of a person.'),
     ('revoke_token', 'operator', null, 'DELETE /tokens/{id}', 'human token revoke',
      '{id}', '{}',
-     'Revoke an operator token.')
+     'Revoke an operator token.'),
+
+    -- Signing in to the board
+    ('create_sign_in_link', 'administrator', null, null, 'human login',
+     '{human}', '{minutes}',
+     'Create a link that signs a person in to the board once.'),
+    ('list_sessions', 'operator', null, 'GET /sessions', 'human session list',
+     '{}', '{human}',
+     'List the sessions of a person on the board.'),
+    ('revoke_session', 'operator', null, 'DELETE /sessions/{id}', 'human session revoke',
+     '{id}', '{}',
+     'End one session.'),
+    ('revoke_sessions', 'operator', null, 'DELETE /sessions', 'human sign-out',
+     '{}', '{human}',
+     'End all sessions and unused sign-in links of a person.'),
+    ('add_identity', 'administrator', null, null, 'human identity add',
+     '{human, issuer, account}', '{}',
+     'Let a person sign in with an account at an OpenID Connect provider.'),
+    ('list_identities', 'administrator', null, null, 'human identity list',
+     '{}', '{}',
+     'List the OpenID Connect accounts that can sign in.'),
+    ('remove_identity', 'administrator', null, null, 'human identity remove',
+     '{id}', '{}',
+     'Remove an identity, and end the sessions that it started.')
 
 -- An argument has the same schema in every operation. Its example is JSON, unless its type is string.
 ), arguments (name, type, rules, example, description) as (values
+    ('account', 'string', '{"maxLength": 255}', '7d1c0f52', 'The subject ("sub") in the provider''s ID tokens.'),
     ('assignee', 'string', '{}', 'agent',
      'The only one who may claim it: the endpoint''s slug, its owner or a bound login.'),
     ('available_at', 'string', '{"format": "date-time"}', '2030-01-31T09:00:00Z',
@@ -217,6 +241,7 @@ with register (name, access, target, route, command, required, optional, descrip
      'The id, as returned by a create or list operation.'),
     ('idempotency_key', 'string', '{}', 'review-42', 'Up to 512 bytes.'),
     ('include_payload', 'boolean', '{}', 'true', 'Also return the payload and the result of each todo.'),
+    ('issuer', 'string', '{"maxLength": 255}', 'https://id.example.org', 'The value of SWITCHBOARD_OIDC_ISSUER.'),
     ('kind', 'string', '{"maxLength": 128}', 'review', 'A label for the kind of work.'),
     ('lease_token', 'string', '{}', '5f0c1d7e9a3b4c68', 'The token that the claim returned.'),
     ('lease_ttl_seconds', 'integer', '{"minimum": 1}', '600', 'Length of the lease, up to 86400.'),
@@ -225,6 +250,7 @@ with register (name, access, target, route, command, required, optional, descrip
     ('max_attempts', 'integer', '{"minimum": 1, "maximum": 100}', '3', 'Default 5.'),
     ('max_webhooks', 'integer', '{"minimum": 0, "maximum": 50}', '10',
      'How many incoming webhooks the endpoint may have.'),
+    ('minutes', 'integer', '{"minimum": 1, "maximum": 1440}', '60', 'How long the link is valid. Default 10.'),
     ('name', 'string', '{"maxLength": 100}', 'alice', 'A name of your choice.'),
     ('never_expires', 'boolean', '{}', 'true', 'Remove the expiry.'),
     ('offset', 'integer', '{"minimum": 0}', '0', '0, or the last next_offset.'),

@@ -49,11 +49,11 @@ comment on function switchboard.retire_endpoints is
 create or replace function switchboard.prune() returns integer
 language sql security definer
 set search_path = switchboard_private, pg_temp
-as $$ select run_job('prune') $$;
+as $$ select run_job('prune') + prune_sessions() $$;
 
 comment on function switchboard.prune is
 'Maintenance: deletes ended todos, events and audit entries beyond their endpoint''s retention, budget windows and
-statistics after 35 days, and calls of notify hooks after 7 days. Returns how many.';
+statistics after 35 days, calls of notify hooks after 7 days, and ended sessions of the board. Returns how many.';
 
 
 create or replace function switchboard.refresh_scan_hints() returns integer

@@ -11,9 +11,11 @@ select receive_delivery(:'token', '{}', '{}'), refuse_delivery(:'token', 'bad_si
        ask('ada', 'add_webhook_route', '{"target": "second"}', :'webhook');
 select lease_token, endpoint_id from claim('agent', id_of('a'), 'other') \gset
 select advance_clock('3 minutes'), aggregate_statistics();  -- a stalled queue, and totals
+select sign_in(credential) from callers where name = 'ada';
 create temp table ids (resource, id) as values
     ('todos', id_of('a')), ('webhooks', :'webhook'), ('hooks', add_notify_hook()), ('events', (select id from events)),
-    ('tokens', (ask('ada', 'create_token')->>'id')::uuid);
+    ('tokens', (ask('ada', 'create_token')->>'id')::uuid),
+    ('sessions', (ask('ada', 'list_sessions') #>> '{sessions,0,id}')::uuid);
 
 -- One row for each argument that names something of Ada's, with valid values for the other required arguments.
 create temp table cases as
@@ -40,7 +42,8 @@ from cases where value = 'agent' and access <> 'operator';
 select is(ask(caller, name)::text ~ concat_ws('|', '"agent"', '"ada"', :'endpoint_id', ids.id), caller = 'ada',
           format('%s by %s shows Ada''s rows only to her', name, caller))
 from operations, ids, unnest('{ada,bob,other}'::text[]) caller
-where http_method = 'GET' and input_schema->'required' = '[]' and resource = 'tokens';
+where http_method = 'GET' and input_schema->'required' = '[]'
+  and resource = case name when 'list_sessions' then 'sessions' else 'tokens' end;
 
 -- The functions in SQL
 select expect(query, 'select ' || query, outcome) from (values

@@ -12,6 +12,7 @@ from switchboard.agents.waiting import Waiter, WaitingClaims
 from switchboard.api.arguments import read_arguments, read_path
 from switchboard.api.openapi import build_document
 from switchboard.api.register import Register
+from switchboard.board.sessions import Cookie, check_csrf_token
 from switchboard.errors import CODES, HEADERS, ApiError
 from switchboard.operations import Caller, Json, Operations
 from switchboard.server.limits import RateLimits
@@ -32,6 +33,7 @@ class RestApi:
         self._operations = operations
         self._waiting = WaitingClaims(listener)
         self._limits = limits
+        self._session = Cookie("session", operations.base_url)
         self._register = Register(operations.database)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
@@ -66,6 +68,11 @@ class RestApi:
         if scheme.lower() == "bearer":
             caller = await self._operations.authenticate(token.strip())
             if caller and caller.kind == "token":
+                return caller
+        elif session := self._session.get(request):
+            check_csrf_token(session, request.headers.get("x-csrf-token", ""))
+            caller = await self._operations.authenticate(session)
+            if caller and caller.kind == "session":
                 return caller
         self._limits.limit_failures(request)
         raise ApiError("unauthenticated", "Send an operator token as Authorization: Bearer <token>.")

@@ -123,7 +123,11 @@ def read_connection_details(admin_url: str, settings: Settings, secrets: Secrets
             "select switchboard.list_tools(%s), (select encrypted_secrets[1] from switchboard.find_webhook(%s))",
             [secrets.credential, secrets.webhook_path.rpartition("/")[2]],
         )
+        [(link,)] = connection.execute(
+            "select switchboard.run('create_sign_in_link', %s)", [Jsonb({"human": HUMAN, "minutes": 60})]
+        )
     return ConnectionDetails(
+        board_url=settings.base_url + link["path"],
         mcp_url=f"{settings.base_url}/mcp/{ENDPOINT}",
         credential=secrets.credential if tools else None,
         webhook_url=settings.base_url + secrets.webhook_path,

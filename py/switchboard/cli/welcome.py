@@ -14,6 +14,7 @@ EXAMPLE_BODY = '{"action":"opened","issue":{"number":1,"title":"Say hello"},"rep
 
 
 class ConnectionDetails(BaseModel):
+    board_url: str
     mcp_url: str
     credential: str | None
     webhook_url: str
@@ -34,7 +35,11 @@ Switchboard is running.
 
 3. Tell the agent: "Work through the Switchboard queue."
 
-4. Open psql, and try: select title, state from switchboard.todos;
+4. Open the board. This link works once, within an hour; `switchboard human login me` prints another.
+
+   {details.board_url}
+
+5. Open psql, and try: select title, state from switchboard.todos;
 
    PGPASSWORD={database.password} {shlex.quote(str(psql))} \\
      -h 127.0.0.1 -p {database.port} -U postgres -v SHOW_CONTEXT=never switchboard

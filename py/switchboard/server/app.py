@@ -15,6 +15,7 @@ from starlette.routing import Route
 
 from switchboard.agents.transport import McpTransport
 from switchboard.api.rest import RestApi
+from switchboard.board.routes import Board
 from switchboard.config import Settings
 from switchboard.crypto import Keyring
 from switchboard.database import Database
@@ -57,6 +58,7 @@ def create_app(settings: Settings, listener: Listener) -> Starlette:
             Route("/api/{path:any_path}", RestApi(operations, listener, limits)),
             Route("/webhooks/w/{token}", webhooks.receive, methods=["POST"]),
             *Monitoring(database, limits, settings.metrics_token).routes,
+            *Board(settings, operations, listener, limits).routes(),
         ],
         middleware=[Middleware(HostAndOriginCheck, settings)],
         exception_handlers={ApiError: report_error},

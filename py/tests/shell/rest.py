@@ -68,6 +68,9 @@ def create_sample(operator, operation):
         return values | create_delivery(operator, queue, resource)
     if resource == "hooks":  # It is never called, because the endpoint has no todos.
         return values | {"id": operator.run("create_notify_hook", endpoint=slug, url=HOOK_URL)["hook"]["id"]}
+    if resource == "sessions":
+        operator.admin.column("select switchboard.sign_in(%s)", operator.token)
+        return values | {"id": operator.run("list_sessions")["sessions"][0]["id"]}
     if resource == "tokens":
         return values | {"id": operator.run("create_token")["id"]}
     return values | create_todo(operator, queue, name)

@@ -17,6 +17,7 @@ import httpx2
 import psycopg
 import pytest
 
+from shell.board.support import Visitor
 from shell.support import Admin, Agent, Sender, environment, lease, wait_until
 
 pytestmark = pytest.mark.slow
@@ -69,6 +70,7 @@ def test_what_is_printed_works_at_every_start(up, data_dir):
         assert json.loads(paste(output, "curl"))["verified"]
         agent.call("complete", **lease(agent.call("claim_next")["todo"]))
         assert paste(output, "PGPASSWORD", re.search("select .*;", output)[0]).count("done") == count
+        assert "Say hello" in Visitor.from_link(re.search(r"\S+/sign-in\S+", output)[0]).get("/todos").text
         process.send_signal(stop_signal)
         assert process.wait(30) == 0
         assert not (data_dir / "postgres/data/postmaster.pid").exists()

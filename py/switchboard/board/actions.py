@@ -1,0 +1,61 @@
+"""The operations that forms may run, and what the board says about each."""
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Action:
+    label: str  # on the button
+    done: str  # shown afterwards
+    warning: str = ""  # if set, the operator has to confirm
+
+
+ACTIONS = {
+    # Todos
+    "claim": Action("Claim", "You have claimed the todo."),
+    "heartbeat": Action("Extend lease", "The lease was renewed."),
+    "complete": Action("Complete", "The todo is done."),
+    "fail": Action("Fail", "The attempt was marked as failed."),
+    "release": Action("Release", "The todo was released."),
+    "retry": Action("Retry", "The todo is pending again."),
+    "discard": Action("Discard", "The todo was discarded.", "The todo becomes a dead letter."),
+    "release_quarantined": Action("Release from quarantine", "The todo was moved to its queue."),
+    # Queues
+    "retry_failed": Action(
+        "Retry dead letters", "The dead letters are pending again.", "All dead letters of this queue become pending."
+    ),
+    "pause_queue": Action("Pause", "The queue is paused."),
+    "resume_queue": Action("Resume", "The queue was resumed."),
+    "set_admission_policy": Action("Save budget", "The budget was saved."),
+    "clear_admission_policy": Action("Remove budget", "The budget was removed.", "Claims will no longer be limited."),
+    # Endpoints
+    "vend_endpoint": Action("Create endpoint", "The endpoint was created."),
+    "update_endpoint": Action("Save settings", "The settings were saved."),
+    "rotate_credential": Action(
+        "Rotate credential", "The credential was replaced.", "The current credential stops working at once."
+    ),
+    "revoke_endpoint": Action(
+        "Revoke endpoint",
+        "The endpoint was revoked.",
+        "Its credential and webhooks stop working, and its live todos become dead letters. This cannot be undone.",
+    ),
+    # Incoming webhooks
+    "create_webhook": Action("Create webhook", "The webhook was created."),
+    "update_webhook": Action("Save webhook", "The webhook was changed."),
+    "rotate_webhook": Action(
+        "Rotate secret", "The secret was replaced.", "The current secret or URL stops working in 24 hours."
+    ),
+    "delete_webhook": Action("Delete", "The webhook was deleted.", "The URL of this webhook stops working at once."),
+    "replay_event": Action("Replay", "The delivery was replayed. If its todo was still live, no new one was created."),
+    # Notify hooks
+    "create_notify_hook": Action("Create notify hook", "The notify hook was created."),
+    "rotate_notify_hook": Action(
+        "Rotate secret", "The secret was replaced.", "Calls are signed with the current secret for 24 more hours."
+    ),
+    "delete_notify_hook": Action("Delete", "The notify hook was deleted.", "This hook will no longer be called."),
+    # Sessions
+    "revoke_session": Action("End session", "The session has ended."),
+    "revoke_sessions": Action(
+        "Sign out everywhere", "Your earlier sessions have ended.", "All of your sessions end, including this one."
+    ),
+}

@@ -1,0 +1,53 @@
+"""Turns a submitted form into the arguments of an operation. The database validates them."""
+
+import json
+import re
+from typing import Any
+
+from starlette.datastructures import QueryParams
+from starlette.requests import Request
+
+from switchboard.errors import ApiError
+from switchboard.operations import Json
+from switchboard.server.limits import read_body
+
+MAX_FORM_BYTES = 64 * 1024
+
+
+async def read_form(request: Request) -> QueryParams:
+    # HostAndOriginCheck has refused other origins. This also protects the sign-in form, which has no CSRF token.
+    if "origin" not in request.headers:
+        raise ApiError("forbidden", "The request has no Origin header. Submit the form from the board.")
+    return QueryParams(await read_body(request, MAX_FORM_BYTES))
+
+
+def parse_arguments(form: QueryParams, schema: Json, prefix: str = "") -> Json:
+    """Empty fields are left out. A field named policy.window.tz sets a property of a nested object."""
+    arguments: Json = {}
+    for name, rules in schema["properties"].items():
+        values = [value.strip() for value in form.getlist(prefix + name) if value.strip()]
+        if "properties" in rules:
+            nested = parse_arguments(form, rules, f"{prefix}{name}.")
+            if all(required in nested for required in rules.get("required", [])):
+                arguments[name] = nested
+        elif values and rules["type"] == "array":
+            arguments[name] = " ".join(values).replace(",", " ").split()
+        elif values:
+            arguments[name] = parse_value(name, rules, values[-1])  # a checkbox follows a hidden "false"
+    return arguments
+
+
+def parse_value(name: str, rules: Json, text: str) -> Any:
+    match rules:
+        case {"type": "boolean"}:
+            return text.lower() == "true"
+        case {"type": "integer"} if re.fullmatch(r"-?[0-9]{1,18}", text):
+            return int(text)
+        case {"format": "date-time"} if re.fullmatch(r"[0-9-]+T\d\d:\d\d", text):
+            return f"{text}:00Z"  # browsers send neither seconds nor a time zone
+        case {"type": "object"} if text.startswith(("{", "[")):
+            try:
+                return json.loads(text)
+            except (ValueError, RecursionError):
+                raise ApiError("invalid_argument", f"{name} is not valid JSON. Correct it, or enter text.") from None
+    return text

@@ -1,0 +1,125 @@
+"""Each page answers three requests: GET shows it, POST runs one of its forms, and GET /live/<path> streams changes."""
+
+from collections.abc import Awaitable, Callable
+from functools import partial
+from urllib.parse import urlencode
+
+from starlette.requests import Request
+from starlette.responses import Response, StreamingResponse
+from starlette.routing import BaseRoute, Mount, Route
+from starlette.staticfiles import StaticFiles
+
+from switchboard.board.actions import ACTIONS
+from switchboard.board.forms import parse_arguments, read_form
+from switchboard.board.live import LiveUpdates
+from switchboard.board.pages import PAGES, Page
+from switchboard.board.rendering import SECURITY_HEADERS, Renderer
+from switchboard.board.sessions import Cookie, check_csrf_token, csrf_token
+from switchboard.board.sign_in import SignIn
+from switchboard.board.visit import Visit
+from switchboard.config import Settings
+from switchboard.errors import ApiError
+from switchboard.operations import Json, Operations
+from switchboard.server.limits import RateLimits
+from switchboard.server.listener import Listener
+
+# An answer with one of these keys is shown on a page of its own, because it cannot be read again.
+SHOWN_ONCE = {"url": "URL", "credential": "Credential", "signing_secret": "Signing secret"}
+
+Handler = Callable[[Page, Visit], Awaitable[Response]]
+
+
+class Board:
+    def __init__(self, settings: Settings, operations: Operations, listener: Listener, limits: RateLimits) -> None:
+        self._live = LiveUpdates(operations, listener)
+        self._operations = operations
+        self._limits = limits
+        self._renderer = Renderer(settings.base_url)
+        self._session = Cookie("session", settings.base_url)
+        self._notice = Cookie("notice", settings.base_url)
+        self._sign_in = SignIn(settings, operations.database, limits, self._renderer)
+
+    def routes(self) -> list[BaseRoute]:
+        routes = [Mount("/static", StaticFiles(packages=[("switchboard.board", "static")])), *self._sign_in.routes()]
+        for page in PAGES:
+            routes += [
+                Route(page.path, partial(self._handle, self._show, page)),
+                Route(page.path, partial(self._handle, self._submit, page), methods=["POST"]),
+                Route(f"/live{page.path}", partial(self._handle, self._stream, page)),
+            ]
+        return routes
+
+    async def _handle(self, handler: Handler, page: Page, request: Request) -> Response:
+        context: Json = {}
+        try:
+            visit = await self._authenticate(request)
+            context = {"operator": visit.caller.name, "csrf_token": csrf_token(visit.caller.credential)}
+            return await handler(page, visit)
+        except ApiError as error:
+            if error.code == "unauthenticated" and not is_live(request):
+                return self._renderer.redirect("/sign-in?" + urlencode({"next": path_and_query(request)}))
+            return self._renderer.page("error.html", context, error)
+
+    async def _authenticate(self, request: Request) -> Visit:
+        caller = await self._operations.authenticate(self._session.get(request))
+        if caller is None or caller.kind != "session":
+            self._limits.limit_failures(request)
+            raise ApiError("unauthenticated", "The session has ended. Sign in again.")
+        self._limits.limit_requests(caller.id)
+        run = self._live.read if is_live(request) else self._operations.call
+        return Visit(request, caller, run, await self._live.register())
+
+    async def _show(self, page: Page, visit: Visit) -> Response:
+        context = await page.load(visit)
+        if is_live(visit.request):
+            return self._render(visit, page.template, context | {"fragment": True})
+        completed = ACTIONS.get(self._notice.get(visit.request))
+        response = self._render(visit, page.template, context | {"completed": completed})
+        if completed:
+            self._notice.delete(response)
+        return response
+
+    async def _submit(self, page: Page, visit: Visit) -> Response:
+        form = await read_form(visit.request)
+        check_csrf_token(visit.caller.credential, form.get("_csrf", ""))
+        operation = form.get("_operation", "")
+        if operation not in ACTIONS:
+            raise ApiError("forbidden", "The board does not offer this action. Reload the page.")
+        action = ACTIONS[operation]
+        if action.warning and "_confirmed" not in form:
+            return self._render(visit, "confirm.html", {"action": action, "submitted": form})
+        try:
+            answer = await visit.call(operation, **parse_arguments(form, visit.register[operation]["input_schema"]))
+        except ApiError as error:
+            return self._render(visit, page.template, await page.load(visit) | {"submitted": form}, error)
+
+        self._live.forget_reads(visit.caller)
+        if secrets := {label: answer[key] for key, label in SHOWN_ONCE.items() if answer.get(key)}:
+            return self._render(visit, "secrets.html", {"action": action, "secrets": secrets, "answer": answer})
+        response = self._renderer.redirect(path_and_query(visit.request))
+        self._notice.set(response, operation, seconds=10)
+        return response
+
+    async def _stream(self, page: Page, visit: Visit) -> Response:
+        events = self._live.stream(visit.caller, partial(page.load, visit))
+        headers = SECURITY_HEADERS | {"X-Accel-Buffering": "no"}
+        return StreamingResponse(events, headers=headers, media_type="text/event-stream")
+
+    def _render(self, visit: Visit, template: str, context: Json, error: ApiError | None = None) -> Response:
+        common = {
+            "operator": visit.caller.name,
+            "csrf_token": csrf_token(visit.caller.credential),
+            "register": visit.register,
+            "path": visit.request.url.path,
+            "query": dict(visit.request.query_params),
+        }
+        return self._renderer.page(template, common | context, error)
+
+
+def is_live(request: Request) -> bool:
+    """Whether this is a stream, or an open page that fetches itself again."""
+    return request.method != "POST" and (request.url.path.startswith("/live/") or "x-fragment" in request.headers)
+
+
+def path_and_query(request: Request) -> str:
+    return f"{request.url.path}?{request.query_params}".removesuffix("?")

@@ -1,0 +1,62 @@
+"""The streams that announce changes."""
+
+import time
+from contextlib import ExitStack
+
+import pytest
+
+from shell.board.support import OPERATOR, Visitor, link_path, run
+from shell.support import http, wait_until
+from switchboard.board import live
+
+pytestmark = pytest.mark.slow
+
+
+def test_a_stream_reports_only_own_changes_and_ends_with_its_session(visitor, admin, base_url, monkeypatch):
+    monkeypatch.setattr(live, "REFRESH_SECONDS", 1000)
+    admin.vend(base_url, "other")
+    stranger = Visitor.from_link(base_url + link_path(admin, "owner-of-other"))
+    assert http.get(f"{base_url}/live/todos").status_code == 401
+    with visitor.watch("/todos") as events, stranger.watch("/todos") as other_events:
+        admin.create_todo("From plain SQL")
+        assert next(events) == "data: changed"
+        assert "From plain SQL" in visitor.get("/todos", headers={"X-Fragment": "1"}).text
+        assert "From plain SQL" not in stranger.get("/todos", headers={"X-Fragment": "1"}).text
+        for human in OPERATOR, "owner-of-other":
+            run(admin, "revoke_sessions", human=human)
+        assert list(events) == list(other_events) == []
+
+
+def test_streams_share_reads_hold_no_connection_and_are_limited(admin, start_server, monkeypatch):
+    monkeypatch.setattr(live, "MAX_STREAMS_PER_PERSON", 20)
+    base_url = start_server(pool_size=2)
+    agent = admin.vend(base_url)
+    visitor = Visitor.from_link(base_url + link_path(admin))
+    admin.connection.execute("""
+        create sequence public.reads;
+        create or replace function switchboard_private.op_get_health(p_request switchboard_private.request)
+        returns jsonb language sql as $$ select nextval('public.reads'); select '{}'::jsonb $$;
+        grant usage on public.reads to public""")
+
+    def has_room():
+        with visitor.stream("GET", "/live/") as response:
+            return any(response.iter_lines())
+
+    started = time.monotonic()
+    with ExitStack() as streams:
+        for _ in range(20):
+            streams.enter_context(visitor.watch("/health"))
+        assert admin.column("select last_value from reads")[0] <= time.monotonic() - started + 2
+        assert agent.call("claim_next") == {"empty": True}
+        assert not has_room()
+    wait_until(has_room)
+
+
+def test_streams_end_at_shutdown_and_no_secret_is_logged(admin, start_process, tmp_path):
+    process, base_url = start_process(log_level="debug")
+    admin.vend(base_url)
+    with Visitor.from_link(base_url + link_path(admin)).watch("/") as events:
+        process.terminate()
+        assert list(events) == []
+    process.wait(8)
+    assert not any(word in (tmp_path / "server.log").read_text() for word in ("sbl_", "sbs_", "ERROR"))

@@ -1,0 +1,137 @@
+"""Pages and forms, without JavaScript."""
+
+import uuid
+
+from starlette.routing import compile_path
+
+from shell.board.support import Visitor, form_values, link_path, parse, run
+from shell.support import Agent, Sender, http, lease
+from switchboard.board.pages import PAGES
+
+HOSTILE = '"><marquee>\u202e'
+
+
+def secrets(response):
+    return [element.text for element in parse(response).select(".secret")]
+
+
+def test_all_pages_are_linked_escaped_and_private(visitor, admin, agent, base_url):
+    sender = agent.create_webhook()
+    sender.deliver(HOSTILE.encode() * 2000)
+    sender.deliver(headers={"X-Hub-Signature-256": "wrong"})
+    todo = agent.call("claim", id=admin.create_todo(HOSTILE, {HOSTILE: 1}))["todo"]
+    run(admin, "fail", id=todo["id"], force=True, result=HOSTILE)
+    run(admin, "pause_queue", endpoint="agent", queue="work", reason=HOSTILE)
+    admin.vend(base_url, "other")
+    stranger = Visitor.from_link(base_url + link_path(admin, "owner-of-other"))
+
+    paths = ["/"]
+    for path in paths:
+        response = visitor.get(path).raise_for_status()
+        assert "<marquee" not in response.text
+        assert "\u202e" not in response.text
+        assert "default-src 'none'" in response.headers["Content-Security-Policy"]
+        assert response.headers["Cache-Control"] == "no-store"
+        assert http.get(base_url + path).status_code == 303
+        assert "marquee" not in stranger.get(path).text
+        paths += {link["href"].partition("#")[0] for link in parse(response).select("a[href^='/']")} - set(paths)
+    assert [page.path for page in PAGES if not any(map(compile_path(page.path)[0].match, paths))] == []
+
+    answers = [stranger.get(f"/todos/{id}") for id in (todo["id"], uuid.uuid4(), "malformed")]
+    assert {(answer.status_code, answer.text) for answer in answers} == {(404, answers[0].text)}
+
+
+def test_todos_are_filtered_searched_and_paged(visitor, admin, agent):
+    agent.call("claim", id=admin.create_todo("Fix the login"))
+    admin.column("select switchboard.create_todo('agent', 'work', 'Other') from generate_series(1, 50)")
+    older = parse(visitor.get("/todos")).find("a", string="Older")["href"]
+    for path in "/todos?state=claimed&queue=", "/todos?search=login", older:
+        assert [link.text for link in parse(visitor.get(path)).select("td a")] == ["Fix the login"]
+
+
+def test_the_actions_of_a_todo(visitor, admin, agent):
+    path = f"/todos/{admin.create_todo()}"
+    agent.call("claim_next")
+    assert "in 60 min" in visitor.press(path, "Extend lease").text
+    for label, state in ("Release", "pending"), ("Claim", "claimed"), ("Fail", "failed"), ("Retry", "pending"):
+        visitor.press(path, label)
+        assert admin.states() == [state]
+    assert "dead letter" in visitor.confirm(path, "Discard").text
+    visitor.confirm("/queues/agent/work", "Retry dead letters")
+    visitor.press(path, "Claim")
+    refused = visitor.press(path, "Complete", result="{broken")
+    assert parse(refused).select_one("details[open] textarea").text == "{broken"
+    assert "The todo is done." in visitor.press(refused, "Complete", result='{"ok": true}').text
+    assert admin.column("select result from switchboard.todos") == [{"ok": True}]
+
+
+def test_the_budget_editor_keeps_refused_input(visitor, admin, agent):
+    path = "/queues/agent/work"
+    typed = {"policy.max_claims_per_window": "1", "policy.window.period": "day", "policy.window.tz": "Nowhere"}
+    refused = visitor.press(path, "Save budget", **typed)
+    assert refused.status_code == 400
+    assert "tz" in parse(refused).find(role="alert").text
+    visitor.press(refused, "Save budget", **{"policy.window.tz": "Asia/Tokyo"})
+    agent.call("claim", id=admin.create_todo())
+    text = visitor.get(path).text
+    assert all(part in text for part in ["budget used up", "1 of 1", "00:00:00 JST", "operator:owner-of-agent"])
+
+    visitor.press(path, "Save budget", **dict.fromkeys(typed, ""), **{"policy.max_in_flight": "0"})
+    assert admin.column("select policy from switchboard.admission_status('agent')") == [{"max_in_flight": 0}]
+    visitor.confirm(path, "Remove budget")
+    assert "2099-01-01 10:00:00 UTC" in visitor.press(path, "Pause", until="2099-01-01T10:00").text
+    visitor.press(path, "Resume")
+    assert agent.call("admission_status") == {"queues": []}
+
+
+def test_an_endpoint_is_created_changed_rotated_and_revoked(visitor):
+    url, credential, _ = secrets(visitor.press("/endpoints", "Create endpoint", slug="new", queues="a, b"))
+    agent, path = Agent(url, credential), "/endpoints/new"
+    assert agent.call("claim_next", queues=["b"]) == {"empty": True}
+    assert credential not in visitor.press(path, "Save settings", operations=["none", "list_todos"]).text
+    assert agent.call("claim_next")["error"]["code"] == "forbidden"
+    agent.credential = secrets(visitor.confirm(path, "Rotate credential"))[1]
+    question = visitor.press(path, "Revoke endpoint")
+    assert agent.send("tools/list").status_code == 200
+    visitor.press(question, "Revoke endpoint")
+    assert agent.send("tools/list").status_code == 401
+
+
+def test_a_delivery_is_quarantined_released_and_replayed(visitor, admin, agent):
+    sender = Sender(*secrets(visitor.press("/webhooks", "Create webhook", queue="work")))
+    [sender.secret] = secrets(visitor.confirm("/webhooks", "Rotate secret"))
+    visitor.press("/webhooks", "Quarantine")
+    [todo] = sender.deliver().json()["todos"]
+    assert agent.call("claim_next")["empty"]
+    visitor.press(f"/todos/{todo['id']}", "Release from quarantine")
+    todo = agent.call("claim_next")["todo"]
+    agent.call("complete", **lease(todo))
+    visitor.press(f"/deliveries/{todo['event_id']}", "Replay")
+    assert admin.states() == ["done", "pending"]
+    visitor.confirm("/webhooks", "Delete")
+    assert sender.deliver().status_code == 404
+
+
+def test_a_notify_hook_is_created_rotated_and_deleted(visitor):
+    [first] = secrets(visitor.press("/hooks", "Create notify hook", url="https://hooks.example/ready"))
+    [second] = secrets(visitor.confirm("/hooks", "Rotate secret"))
+    assert first != second
+    assert "No notify hooks." in visitor.confirm("/hooks", "Delete").text
+
+
+def test_forms_and_rest_need_the_csrf_token_and_the_origin(visitor, admin, base_url):
+    path = f"/todos/{admin.create_todo()}"
+    values = form_values(parse(visitor.get(path)).main.form)
+    assert visitor.get("/api/v1/me", headers={"X-CSRF-Token": values["_csrf"][0]}).status_code == 200
+    refused = [
+        visitor.post(f"/api/v1{path}/claim"),
+        visitor.post(path, data=values | {"_csrf": "é"}),
+        visitor.post(path, data=values | {"_operation": "create_token"}),
+        visitor.post(path, data=values, headers={"Origin": "http://127.0.0.1:1"}),
+        Visitor.from_link(base_url + link_path(admin)).post(path, data=values),
+        visitor.post("/sign-out"),
+    ]
+    del visitor.headers["Origin"]
+    refused += [visitor.post(path, data=values), visitor.press(link_path(admin), "Sign in")]
+    assert {response.status_code for response in refused} == {403}
+    assert admin.states() == ["pending"]
