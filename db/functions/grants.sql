@@ -34,8 +34,8 @@ grant execute on function
 to switchboard_cron, switchboard_app;
 
 grant execute on function
-    authenticate, list_tools, call, find_webhook, receive_delivery, refuse_delivery, take_doorbells, take_hook_calls,
-    finish_hook_call, sign_in, sign_out
+    authenticate, list_tools, call, find_webhook, receive_delivery, refuse_delivery, take_doorbell, take_hook_calls,
+    close_doorbell, finish_hook_call, sign_in, sign_out
 to switchboard_app;
 
 grant execute on function

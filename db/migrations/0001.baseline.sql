@@ -211,20 +211,23 @@ create table notify_hooks (
     created_at       timestamptz not null,
     failing_since    timestamptz,
     disabled_until   timestamptz,                         -- set while it is switched off: when it is tried again
+    last_error       text,                                -- null after a success
+    missed_due_at    timestamptz,                         -- set after a failed call: when to tell it of ready todos
     primary key (endpoint_id, id)
 );
 
 create table outbox (
-    endpoint_id uuid not null,
-    id          uuid not null,
-    hook_id     uuid not null,
-    todo_id     uuid not null,
-    queue       text collate "C" not null,
-    reason      text not null check (reason in ('created', 'requeued', 'reopened', 'stalled')),
-    tries       integer not null default 0,
-    due_at      timestamptz,
-    outcome     text check (outcome in ('delivered', 'failed', 'skipped')),
-    error       text,
+    endpoint_id   uuid not null,
+    id            uuid not null,
+    hook_id       uuid not null,
+    todo_id       uuid,                                   -- null for a test call
+    queue         text collate "C" not null,              -- '' for a test call
+    reason        text not null check (reason in ('created', 'requeued', 'reopened', 'stalled', 'missed', 'test')),
+    tries         integer not null default 0,
+    last_tried_at timestamptz,
+    due_at        timestamptz,
+    outcome       text check (outcome in ('delivered', 'failed', 'skipped')),
+    error         text,
     primary key (endpoint_id, id),
     check ((due_at is null) = (outcome is not null))
 );
@@ -237,6 +240,16 @@ create table doorbell_rings (
     rings        integer not null,
     last_rung_at timestamptz not null,
     primary key (endpoint_id, todo_id, claims)
+);
+
+-- Unlogged, because every open stream writes its row again within seconds.
+create unlogged table doorbell_streams (
+    endpoint_id  uuid not null,
+    id           uuid not null,
+    listener_pid integer,                                 -- the backend of its server's LISTEN connection
+    seen_at      timestamptz not null,
+    last_rung_at timestamptz,
+    primary key (endpoint_id, id)
 );
 
 create table queue_stall_nudges (

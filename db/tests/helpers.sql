@@ -90,6 +90,11 @@ as $$
         'endpoint', p_endpoint, 'queues', p_queues, 'url', 'https://example.com/'), 'secret') #>> '{hook,id}')::uuid
 $$;
 
+-- Takes a ring of the doorbell for a new stream.
+create function tests.ring(p_endpoint text) returns table (todo_id uuid, title text)
+language sql
+as $$ select todo_id, title from switchboard.take_doorbell(p_endpoint, gen_random_uuid(), null) $$;
+
 -- Takes the due calls of notify hooks and reports their outcome. Returns them sorted, as in "created a; stalled b".
 create function tests.send_hook_calls(p_error text = null) returns text
 language sql

@@ -10,6 +10,7 @@ from pydantic import Field, HttpUrl, field_validator
 from pydantic_settings import BaseSettings, SettingsConfigDict
 
 from switchboard.crypto import Keyring
+from switchboard.webhooks.addresses import parse_networks
 
 SECRETS_DIR = os.environ.get("CREDENTIALS_DIRECTORY", "/run/secrets")  # where systemd and Docker put secret files
 
@@ -33,6 +34,7 @@ class Settings(BaseSettings):
     public_url: HttpUrl | None = None
     allowed_hosts: str = ""
     trusted_proxies: str = ""
+    hook_allowed_networks: str = ""
     pool_size: int = Field(default=10, ge=1)
     rate_limit: int = Field(default=200, ge=1)
     oidc_issuer: str = ""
@@ -56,6 +58,15 @@ class Settings(BaseSettings):
         except ProgrammingError:  # its message may quote the password
             raise ValueError("expected postgresql://user:password@host/database") from None
         return url
+
+    @field_validator("hook_allowed_networks")
+    @classmethod
+    def check_networks(cls, networks: str) -> str:
+        try:
+            parse_networks(networks)
+        except ValueError:
+            raise ValueError("expected IP addresses or networks, such as 127.0.0.1,10.1.0.0/16") from None
+        return networks
 
     @field_validator("encryption_keys")
     @classmethod

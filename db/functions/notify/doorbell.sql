@@ -1,7 +1,10 @@
 -- The doorbell tells a connected agent that a todo is ready. A ring may get lost, so it is repeated.
 -- Rings are recorded in a table of their own, so that ringing never locks a todo that a worker wants to claim.
+--
+-- The open streams of an endpoint take turns, whichever server they are on. Each asks for a ring when it is notified,
+-- and every few seconds. Only the stream that has gone longest without a ring gets one; it then notifies the next.
 
-create or replace function switchboard.take_doorbells(p_endpoint text, p_limit integer default 10)
+create or replace function switchboard.take_doorbell(p_endpoint text, p_stream uuid, p_listener_pid integer)
 returns table (todo_id uuid, queue text, kind text, title text)
 language plpgsql security definer
 set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
@@ -9,30 +12,105 @@ as $$
 declare
     v_endpoint endpoints   := find_endpoint(p_endpoint);
     v_now      timestamptz := switchboard_private.now();
-    v_delays   interval[]  := '{5 minutes, 20 minutes, 1 hour, 6 hours}';
+    v_rung_at  timestamptz;
+    v_todo_id  uuid;
 begin
-    return query
-    with due as (
-        select t.id, t.claims, coalesce(r.rings, 0) + 1 as rings
-        from unnest(v_endpoint.queues) q
-        cross join unnest(array['', v_endpoint.slug]) a
-        cross join lateral (select * from pending_todos(v_endpoint.id, q, a) p
-                            where p.trust_mode <> 'open' limit 1000) t
-        left join doorbell_rings r on r.endpoint_id = v_endpoint.id and r.todo_id = t.id and r.claims = t.claims
-        where v_endpoint.active_until > v_now and has_room(v_endpoint, q)
-          and (r.rings is null or r.last_rung_at + v_delays[r.rings] <= v_now)
-        order by t.id limit least(greatest(coalesce(p_limit, 10), 0), 100)
-    ), rung as (
-        insert into doorbell_rings as r (endpoint_id, todo_id, claims, rings, last_rung_at)
-        select v_endpoint.id, d.id, d.claims, d.rings, v_now from due d
-        on conflict on constraint doorbell_rings_pkey do update set rings = excluded.rings, last_rung_at = v_now
-        where r.rings < excluded.rings  -- false if another server has just taken this ring
-        returning r.todo_id
-    )
-    select t.id, t.queue, t.kind, one_line(t.title, 200)
-    from rung r, read_todo(v_endpoint.id, null, r.todo_id) t order by t.id;
+    if (v_endpoint.active_until > v_now) is not true then
+        return;
+    end if;
+    insert into doorbell_streams as s (endpoint_id, id, listener_pid, seen_at)
+    values (v_endpoint.id, p_stream, p_listener_pid, v_now)
+    on conflict (endpoint_id, id) do update set listener_pid = p_listener_pid, seen_at = v_now
+    returning s.last_rung_at into v_rung_at;
+    if next_stream(v_endpoint.id, p_stream) <> p_stream then
+        return;
+    end if;
+
+    -- Old todos ring a few seconds apart, so that a backlog does not fill the context of an agent that connects.
+    v_todo_id := record_ring(v_endpoint, p_only_new => (v_rung_at > v_now - interval '3 seconds') is true);
+    if v_todo_id is not null then
+        update doorbell_streams s set last_rung_at = v_now where s.endpoint_id = v_endpoint.id and s.id = p_stream;
+        perform pg_notify('switchboard_internal', next_stream(v_endpoint.id, p_stream)::text);
+        return query
+        select t.id, t.queue, t.kind, one_line(t.title, 200) from read_todo(v_endpoint.id, null, v_todo_id) t;
+    end if;
 end $$;
 
-comment on function switchboard.take_doorbells is
-'For the server: returns up to p_limit (at most 100) ready todos to ring the doorbell for, and records the rings.
-A todo rings at once, and again after 5 minutes, 20 minutes, 1 hour and 6 hours. Only the first 1,000 of a queue ring.';
+comment on function switchboard.take_doorbell is
+'For the server: records that a stream is open. If it is the stream''s turn, returns a ready todo to ring for.
+A todo rings at once, and again after 5 minutes, 20 minutes, 1 hour and 6 hours. Only the first 1,000 of a queue ring.
+p_listener_pid: the backend of the server''s LISTEN connection.';
+
+
+create or replace function switchboard.close_doorbell(p_endpoint text, p_stream uuid) returns void
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+as $$
+declare
+    v_endpoint endpoints := find_endpoint(p_endpoint);
+begin
+    delete from doorbell_streams s
+    where s.endpoint_id = v_endpoint.id
+      and (s.id = p_stream or s.seen_at < switchboard_private.now() - interval '1 hour');  -- left by a crash
+    perform pg_notify('switchboard_internal', next_stream(v_endpoint.id, null)::text);
+end $$;
+
+comment on function switchboard.close_doorbell is
+'For the server: records that a stream has ended, and passes its turn to the next one.';
+
+
+-- The stream whose turn it is. Nobody waits for a server that has lost its LISTEN connection or has stopped asking.
+create or replace function switchboard_private.next_stream(p_endpoint_id uuid, p_asking uuid) returns uuid
+language plpgsql
+as $$
+declare
+    v_now timestamptz := switchboard_private.now();
+begin
+    return (select s.id from doorbell_streams s
+            where s.endpoint_id = p_endpoint_id and s.seen_at > v_now - interval '12 seconds'
+              and (s.id = p_asking or s.listener_pid in (select pid from pg_stat_get_activity(null)))
+            order by s.last_rung_at nulls first, s.id limit 1);
+end $$;
+
+
+-- Records the ring of the oldest todo that is due for one, and returns the todo's id.
+create or replace function switchboard_private.record_ring(p_endpoint endpoints, p_only_new boolean) returns uuid
+language plpgsql
+as $$
+declare
+    v_now     timestamptz := switchboard_private.now();
+    v_delays  interval[]  := '{5 minutes, 20 minutes, 1 hour, 6 hours}';
+    v_todo_id uuid;
+begin
+    -- The oldest todo of a deferred queue starts again, so that the queue rings as soon as it reopens.
+    delete from doorbell_rings r
+    where r.endpoint_id = p_endpoint.id and r.todo_id = any (array(
+        select t.id from unnest(p_endpoint.limited_queues) q, oldest_trusted_todo(p_endpoint, q) t
+        where not has_room(p_endpoint, q)));
+
+    insert into doorbell_rings as rung (endpoint_id, todo_id, claims, rings, last_rung_at)
+    select p_endpoint.id, t.id, t.claims, coalesce(r.rings, 0) + 1, v_now
+    from unnest(p_endpoint.queues) q
+    cross join unnest(array['', p_endpoint.slug]) a
+    cross join lateral (select * from pending_todos(p_endpoint.id, q, a) p
+                        where p.trust_mode <> 'open' limit ring_limit(p_endpoint, q)) t
+    left join lateral (select * from doorbell_rings d
+                       where d.endpoint_id = p_endpoint.id and d.todo_id = t.id and d.claims = t.claims
+                       limit 1) r on true
+    where (r.rings is null or r.last_rung_at + v_delays[r.rings] <= v_now)
+      and (not p_only_new or t.waiting_since > v_now - interval '1 minute')
+    order by t.id limit 1
+    on conflict (endpoint_id, todo_id, claims) do update set rings = excluded.rings, last_rung_at = v_now
+    where rung.rings < excluded.rings  -- false if another server has just taken this ring
+    returning rung.todo_id into v_todo_id;
+    return v_todo_id;
+end $$;
+
+
+-- How many todos of a queue may ring: no more than its budget lets agents claim.
+create or replace function switchboard_private.ring_limit(p_endpoint endpoints, p_queue text) returns integer
+language sql
+as $$
+    select least(1000, case when p_queue = any (p_endpoint.limited_queues)
+                            then (read_budget(p_endpoint.id, p_queue, p_limits_only => true)).claims_allowed end)
+$$;

@@ -40,7 +40,8 @@ as $$
     select write_audit(p_request, p_request.id::text);
     update notify_hooks h
     set encrypted_secret = required_secret(p_request), previous_secret = h.encrypted_secret,
-        previous_until = switchboard_private.now() + interval '24 hours', failing_since = null, disabled_until = null
+        previous_until = switchboard_private.now() + interval '24 hours',
+        failing_since = null, disabled_until = null, last_error = null
     where h.endpoint_id = (p_request.endpoint).id and h.id = p_request.id
     returning jsonb_build_object('hook', hook_json(h), 'signing_secret', null);
 $$;
@@ -56,6 +57,48 @@ as $$
 $$;
 
 
+-- If a test call is still pending, returns that one.
+create or replace function switchboard_private.op_test_notify_hook(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_now  timestamptz := switchboard_private.now();
+    v_call outbox;
+begin
+    perform check_active(p_request.endpoint);
+    select * into v_call from outbox o
+    where o.endpoint_id = (p_request.endpoint).id and o.hook_id = p_request.id
+      and o.queue = '' and o.due_at is not null;
+    if not found then
+        insert into outbox (endpoint_id, id, hook_id, queue, reason, due_at)
+        values ((p_request.endpoint).id, new_id(v_now), p_request.id, '', 'test', v_now)
+        returning * into v_call;
+        perform pg_notify('switchboard_internal', 'outbox');
+    end if;
+    return jsonb_build_object('call', hook_call_json(v_call));
+end $$;
+
+
+create or replace function switchboard_private.op_list_hook_calls(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('calls', array(
+        select hook_call_json(o) from outbox o
+        where o.endpoint_id = (p_request.endpoint).id and o.hook_id = p_request.id and o.id < page_start(p_request)
+        order by o.id desc limit page_size(p_request)))
+$$;
+
+
+create or replace function switchboard_private.hook_call_json(p_call outbox) returns jsonb
+language sql stable
+as $$
+    select jsonb_build_object(
+        'id', p_call.id, 'todo_id', p_call.todo_id, 'queue', nullif(p_call.queue, ''), 'reason', p_call.reason,
+        'outcome', coalesce(p_call.outcome, 'pending'), 'tries', p_call.tries, 'last_tried_at', p_call.last_tried_at,
+        'error', p_call.error)
+$$;
+
+
 -- The URL is shown without its query string, which often contains a token.
 create or replace function switchboard_private.hook_json(p_hook notify_hooks) returns jsonb
 language sql stable
@@ -63,5 +106,8 @@ as $$
     select jsonb_build_object(
         'id', p_hook.id, 'endpoint_id', p_hook.endpoint_id, 'url', regexp_replace(p_hook.url, '[?].*', '?…'),
         'queues', p_hook.queues, 'enabled', p_hook.disabled_until is null, 'failing_since', p_hook.failing_since,
+        'status', case when p_hook.disabled_until is not null then 'disabled'
+                       when p_hook.failing_since is not null then 'failing' else 'ok' end,
+        'last_error', p_hook.last_error, 'calls_pending', count_pending_calls(p_hook, 10000),
         'created_at', p_hook.created_at)
 $$;

@@ -54,7 +54,7 @@ select expect(query, 'select ' || query, outcome) from (values
     ($$ retry(%L, %L) $$, 'not_found'),
     ($$ outcome from complete_batch(%L, 'other', '{%s}') $$, 'not_found'),
     ($$ list_todos(%L) $$, ''),                     ($$ claim_next(%L, 'w', '{inbox}') $$, ''),
-    ($$ admission_status(%L) $$, ''),               ($$ take_doorbells(%L) $$, '')) calls (template, outcome),
+    ($$ admission_status(%L) $$, ''),               ($$ ring(%L) $$, '')) calls (template, outcome),
 unnest(array['other', gen_random_uuid()::text, 'not an id', '', null]) endpoint,
 format(template, endpoint, id_of('a')) query;
 select expect(query, 'select ' || query, 'not_found') from unnest(array[

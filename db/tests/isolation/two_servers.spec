@@ -14,13 +14,13 @@ setup {
 session a
 step a_maintains { begin; select reap_expired(), sweep_stalled(), aggregate_statistics() > 0 as aggregated; }
 step a_takes     { begin; select body->>'reason' as reason, try from take_hook_calls(1); }
-step a_rings     { begin; select title from take_doorbells('agent'); }
+step a_rings     { begin; select title from ring('agent'); }
 step a_commits   { commit; }
 
 session b
 step b_maintains { select reap_expired(), sweep_stalled(), aggregate_statistics() > 0 as aggregated; }
 step b_takes     { select body->>'reason' as reason, try from take_hook_calls(); }
-step b_rings     { select title from take_doorbells('agent'); }
+step b_rings     { select title from ring('agent'); }
 step b_prunes    { select prune(), refresh_scan_hints(); }
 step totals      { select counter, sum(total) from totals group by 1 order by 1; }
 

@@ -8,7 +8,7 @@ select add_notify_hook(), update_endpoint('other', p_retention_days => 90, p_ret
 select set_admission_policy('agent', 'inbox', '{"max_claims_per_window": 99, "window": {"period": "day"}}');
 select token from add_webhook('generic') \gset
 select receive_delivery(:'token', '1', '{}'), add_todos('done'), add_todos('foreign', 'inbox', 'other');
-select take_doorbells('agent');
+select ring('agent');
 select complete(slug, id, 'w') from unnest('{agent,other}'::text[]) slug, claim_next(slug, 'w', p_limit => 2);
 select add_todos('dead retrying claimed late pending'), receive_delivery(:'token', '2', '{}');
 select claim_next('agent', 'w', p_limit => 4);

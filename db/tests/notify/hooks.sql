@@ -14,21 +14,26 @@ select expect('an unreported call comes again with the same id, and with both se
     $$ select id, try, encrypted_secrets = '{new,secret}' from take_hook_calls() $$, :'id' || ', 2, true');
 select finish_hook_call('agent', :'id', 1), finish_hook_call('other', :'id', 2), advance_clock('15 seconds');
 select is(send_hook_calls('503'), 'created two lines', 'reports of an earlier try or another endpoint are ignored');
-select advance_clock('1 minute');
+select advance_clock('29 seconds');
 select is(send_hook_calls(), '', 'there is no fourth try');
+select aggregate_statistics();
+select expect('the outcome is counted once', $$ select counter, total from totals where counter ~ '^hook' $$,
+    'hook:created:failed, 1');
 
 select add_todos('1 2 3 4 5 6 7 8 9 10');
 select send_hook_calls('503'), advance_clock('5 seconds') from generate_series(1, 3);
 select expect_json('many failures in a short time do not switch a hook off', ask('ada', 'list_notify_hooks'),
-    '{"hooks": [{"enabled": true, "failing_since": "2030-01-07T12:00:30+00:00"}]}');
+    '{"hooks": [{"status": "failing", "last_error": "503", "failing_since": "2030-01-07T12:00:30+00:00"}]}');
 select advance_clock('24 hours'), add_todos('a'), send_hook_calls('503'), advance_clock('1 minute'), add_todos('b');
-select expect_json('a day of failures does', ask('ada', 'list_notify_hooks'), '{"hooks": [{"enabled": false}]}');
+select expect_json('a day of failures does', ask('ada', 'list_notify_hooks'),
+    '{"hooks": [{"status": "disabled", "calls_pending": 2}]}');
 select advance_clock('58 minutes');
 select is(send_hook_calls(), '', 'it is then not called');
 select is(sweep_stalled(), 0, 'or nudged');
 select advance_clock('1 minute');
 select is(send_hook_calls(), 'created a', 'one call is tried after an hour');
 select is(send_hook_calls(), 'created b', 'its success switches the hook on, and nothing was dropped');
+select is(send_hook_calls(), 'missed two lines', 'it learns of the todos whose calls have failed');
 
 select add_todos('c d e f'), add_todos('urgent', 'reviews');
 select expect('a long queue delays no other; the old secret has expired',

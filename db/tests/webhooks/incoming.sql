@@ -33,7 +33,7 @@ select add_notify_hook(), ask('ada', 'update_webhook', '{"quarantine": true}', :
 select receive_delivery(:'new_token', '{}', '{}');
 select id, event_id, idempotency_key from todos where queue = 'quarantine' \gset
 select is_empty($$ select id from claim_next('agent', 'w') union all select id from list_todos('agent')
-    union all select todo_id from take_doorbells('agent') union all select id from take_hook_calls() $$,
+    union all select todo_id from ring('agent') union all select id from take_hook_calls() $$,
     'a todo in quarantine is not claimed, listed or announced');
 select is(ask('agent', 'list_todos'), '{"todos": []}', 'an agent cannot list it');
 select expect_error('nor reach it with ' || operation, ask('agent', operation, p_id => id::uuid), 'not_found')

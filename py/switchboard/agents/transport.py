@@ -1,4 +1,4 @@
-"""POST /mcp/{slug}: authenticate, then pass the request to the MCP SDK. There are no sessions."""
+"""/mcp/{slug}: authenticate, then pass a POST to the MCP SDK and a GET to the doorbell. There are no sessions."""
 
 import mcp_types as types
 from mcp.server.streamable_http_manager import StreamableHTTPSessionManager
@@ -8,6 +8,7 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse
 from starlette.types import Receive, Scope, Send
 
+from switchboard.agents.doorbell import Doorbell
 from switchboard.agents.tools import create_mcp_server
 from switchboard.agents.waiting import WaitingClaims
 from switchboard.errors import ApiError
@@ -22,6 +23,7 @@ class McpTransport:
     def __init__(self, operations: Operations, listener: Listener, limits: RateLimits) -> None:
         self._operations = operations
         self._limits = limits
+        self._doorbell = Doorbell(operations, listener)
         self.manager = StreamableHTTPSessionManager(
             create_mcp_server(operations, WaitingClaims(listener)),
             stateless=True,
@@ -34,7 +36,10 @@ class McpTransport:
         request.state.caller = caller = await self._authenticate(request)
         self._limits.limit_requests(caller.id)
         revision = request.headers.get("mcp-protocol-version")
-        if caller.channels and revision is not None and revision not in HANDSHAKE_PROTOCOL_VERSIONS:
+        has_doorbell = revision is None or revision in HANDSHAKE_PROTOCOL_VERSIONS
+        if request.method == "GET" and has_doorbell:
+            await self._doorbell.stream(caller, receive, send)
+        elif caller.channels and revision and not has_doorbell:
             response = refuse_revision(revision, await read_body(request, MAX_BODY_BYTES))
             await response(scope, receive, send)
         else:

@@ -21,5 +21,7 @@ def open_port(settings: Settings) -> socket.socket:
     except OSError as error:
         raise ClickException(f"{error.strerror}. Choose another SWITCHBOARD_PORT or SWITCHBOARD_HOST.") from None
     listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # otherwise each response is 40 ms late
+    if hasattr(socket, "TCP_USER_TIMEOUT"):  # otherwise the stream of an unreachable client stays open for 15 minutes
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 60_000)
     settings.port = listener.getsockname()[1]
     return listener

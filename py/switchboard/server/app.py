@@ -27,6 +27,7 @@ from switchboard.server.maintenance import run_maintenance
 from switchboard.server.middleware import HostAndOriginCheck
 from switchboard.server.monitoring import Monitoring
 from switchboard.webhooks.incoming import IncomingWebhooks
+from switchboard.webhooks.outgoing import HookSender
 
 log = logging.getLogger(__name__)
 
@@ -45,6 +46,7 @@ def create_app(settings: Settings, listener: Listener) -> Starlette:
         async with database.pool, mcp.manager.run(), asyncio.TaskGroup() as tasks:
             background = [
                 tasks.create_task(listener.run(database)),
+                tasks.create_task(HookSender(settings).run(listener)),
                 tasks.create_task(run_maintenance(settings.database_url)),
             ]
             log.info("Serving %s", settings.base_url)
@@ -54,7 +56,7 @@ def create_app(settings: Settings, listener: Listener) -> Starlette:
 
     return Starlette(
         routes=[
-            Route("/mcp/{slug}", mcp, methods=["POST"]),
+            Route("/mcp/{slug}", mcp, methods=["GET", "POST"]),
             Route("/api/{path:any_path}", RestApi(operations, listener, limits)),
             Route("/webhooks/w/{token}", webhooks.receive, methods=["POST"]),
             *Monitoring(database, limits, settings.metrics_token).routes,

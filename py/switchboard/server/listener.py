@@ -11,10 +11,12 @@ from switchboard.database import Database
 
 log = logging.getLogger(__name__)
 
+LISTEN = "listen todo_ready; listen switchboard_control; listen switchboard_internal"
+
 
 class Subscription:
-    def __init__(self, endpoint_id: str | None) -> None:
-        self.endpoint_id = endpoint_id
+    def __init__(self, ids: tuple[str, ...]) -> None:
+        self.ids = ids
         self._notified = asyncio.Event()
 
     def notify(self) -> None:
@@ -31,12 +33,13 @@ class Subscription:
 class Listener:
     def __init__(self) -> None:
         self.shutting_down = False  # requests that wait or stream must end when this is set
+        self.backend_pid: int | None = None
         self._subscriptions: set[Subscription] = set()
 
     @contextmanager
-    def subscribe(self, endpoint_id: str | None = None) -> Iterator[Subscription]:
-        """Get notified when a todo is ready or access has changed, for one endpoint or for all."""
-        subscription = Subscription(endpoint_id)
+    def subscribe(self, *ids: str) -> Iterator[Subscription]:
+        """Get the notifications for these endpoints or doorbell streams. Without ids, get all notifications."""
+        subscription = Subscription(ids)
         self._subscriptions.add(subscription)
         try:
             yield subscription
@@ -54,7 +57,8 @@ class Listener:
                     if not await database.can_listen(connection):
                         log.warning("Polling for todos, because of a connection pooler. Set SWITCHBOARD_LISTEN_URL.")
                         return
-                    await connection.execute("listen todo_ready; listen switchboard_control")
+                    await connection.execute(LISTEN)
+                    self.backend_pid = connection.info.backend_pid
                     self._notify(None)  # covers what happened while nobody was listening
                     async for notification in connection.notifies():
                         self._notify(notification.payload.partition(":")[0])
@@ -62,7 +66,7 @@ class Listener:
                 log.warning("No connection to the database. Check that it is running and accepts the login.")
             await asyncio.sleep(1)
 
-    def _notify(self, endpoint_id: str | None) -> None:
+    def _notify(self, notified_id: str | None) -> None:
         for subscription in self._subscriptions:
-            if endpoint_id is None or subscription.endpoint_id in (endpoint_id, None):
+            if notified_id is None or not subscription.ids or notified_id in subscription.ids:
                 subscription.notify()

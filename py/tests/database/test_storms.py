@@ -138,7 +138,7 @@ def test_totals_are_exact_after_a_mixed_storm(db: Session, connect: Connect) -> 
         while not finished.is_set():
             for job in JOBS:
                 session.execute(f"select {job}()")
-            session.execute("select take_doorbells('agent')")
+            session.execute("select take_doorbell('agent', gen_random_uuid(), null)")
             for call in session.rows("select id, try from take_hook_calls()"):
                 session.rows("select finish_hook_call('agent', %s, %s)", *call)
             for queue in "inbox", "other":

@@ -51,3 +51,6 @@ def test_typescript_clients(admin, agent):
         )
         assert (seen["revision"], set(seen["tools"]), seen["error"]) == (revision, set(TOOLS), "not_found")
         assert admin.states() == ["done"] * int(major)
+
+    subprocess.run(["node", TYPESCRIPT / "doorbell.mjs", agent.url, agent.credential], check=True, timeout=60)
+    assert admin.states() == ["claimed", "done", "done"]
