@@ -40,7 +40,9 @@ with answers (names, fields) as (values
         in_quarantine boolean?'),
     ('RefusedDelivery', 'id uuid, endpoint string, endpoint_id uuid, webhook_id uuid, received_at time, reason string'),
     ('NotifyHook', 'id uuid, endpoint_id uuid, url string, queues string[]?, enabled boolean, failing_since time?,
-        created_at time'),
+        status string, last_error string?, calls_pending integer, created_at time'),
+    ('HookCall', 'id uuid, todo_id uuid?, queue string?, reason string, outcome string, tries integer,
+        last_tried_at time?, error string?'),
     ('Endpoint', 'id uuid, human_id uuid, slug string, queues string[], operations string[], assignees string[],
         channels boolean, lease_ttl_seconds integer, retention_days integer, retention_rows integer,
         max_webhooks integer, created_at time, expires_at time?, revoked_at time?, webhook_source_types string[]?,
@@ -86,6 +88,8 @@ with answers (names, fields) as (values
     ('list_refused_deliveries', 'refused_deliveries RefusedDelivery[]'),
     ('create_notify_hook rotate_notify_hook', 'hook NotifyHook, signing_secret string'),
     ('list_notify_hooks', 'hooks NotifyHook[]'),
+    ('list_hook_calls', 'calls HookCall[]'),
+    ('test_notify_hook', 'call HookCall'),
     ('delete_webhook delete_notify_hook', 'deleted boolean'),
 
     -- Monitoring

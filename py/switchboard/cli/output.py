@@ -19,9 +19,10 @@ FindSlug = Callable[[str], str]
 COLUMNS = {
     "attempts": "number outcome owner ended_at result progress",
     "audit": "created_at operation actor endpoint subject after id",
+    "calls": "last_tried_at reason outcome tries error queue todo_id id",
     "endpoints": "slug queues active connected expires_at last_seen_at id",
     "events": "id received_at event_type endpoint queue source_type bytes todo_id",
-    "hooks": "id url enabled endpoint failing_since queues",
+    "hooks": "id status url calls_pending endpoint failing_since queues",
     "queues": "endpoint queue pending claimed retrying dead_letters budget_status scheduled oldest_pending_at "
     "status used remaining in_flight max_in_flight next_eligible_at window_resets_at pause_reason",
     "refused_deliveries": "received_at reason webhook_id endpoint id",
@@ -83,7 +84,8 @@ def format_section(name: str, value: Json | list[Json], find_slug: FindSlug, ind
     chosen = [field for field in COLUMNS.get(name, "").split() if field in present] or present
     columns = {escape(field): [format_value(field, row.get(field)) for row in rows] for field in chosen}
     width = shutil.get_terminal_size(fallback=(sys.maxsize, 0)).columns  # a file or pipe has no limit
-    return [indent + line for line in format_table(columns, width - len(indent))]
+    errors = [f"\n{row['id']}: {escape(row['last_error'])}" for row in rows if "last_error" in row]  # never cut
+    return [indent + line for line in format_table(columns, width - len(indent))] + errors
 
 
 def prepare_fields(fields: Json, find_slug: FindSlug) -> Json:

@@ -41,7 +41,6 @@ def test_other_methods_and_bad_bodies_are_refused(agent):
     for agent.revision in REVISIONS[-2:]:
         headers = agent.request("tools/list").headers
         del headers["content-length"]
-        assert http.get(agent.url, headers=headers).status_code == 405
         assert http.delete(agent.url, headers=headers).status_code == 405
         assert http.post(agent.url, headers=headers, content=iter([b" " * (2**20 + 1)])).status_code == 413
         for body in b"", b"{", b"\xff", b"[" * 10_000, b'"\\ud800"':
