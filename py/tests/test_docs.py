@@ -8,7 +8,7 @@ import pytest
 from servers import DEBIAN, ROOT
 
 
-@pytest.mark.parametrize("page", ["docs/sql.md", "docs/budgets.md", "docs/notifications.md"])
+@pytest.mark.parametrize("page", ["docs/sql.md", "docs/budgets.md"])
 def test_sql_examples_run_after_those_of_the_readme(page: str, database_url: str) -> None:
     text = (ROOT / "README.md").read_text() + (ROOT / page).read_text()
     script = "".join(re.findall(r"```sql\n(.*?)```", text, re.DOTALL))

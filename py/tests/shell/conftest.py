@@ -1,6 +1,7 @@
 """Real HTTP servers on loopback. Their login is only a member of switchboard_app."""
 
 import re
+import socket
 import subprocess
 import sys
 import threading
@@ -34,7 +35,20 @@ def server_settings(database_url, login):
 
 
 @pytest.fixture
-def start_server(server_settings):
+def no_dns(monkeypatch):
+    """Keeps a server from calling the example URLs of notify hooks."""
+    getaddrinfo = socket.getaddrinfo
+
+    def look_up(host, *arguments, **options):
+        if host not in ("localhost", b"localhost", None):
+            getaddrinfo(host, None, flags=socket.AI_NUMERICHOST)  # raises for a name
+        return getaddrinfo(host, *arguments, **options)
+
+    monkeypatch.setattr(socket, "getaddrinfo", look_up)
+
+
+@pytest.fixture
+def start_server(server_settings, no_dns):
     """Starts a server in a thread, and returns its URL."""
 
     def start(**changes):

@@ -64,7 +64,7 @@ def server_settings(server_settings):
 
 
 @pytest.fixture
-def dns(monkeypatch):
+def dns(no_dns, monkeypatch):
     """Maps a name that ends in .test to the answers for its next lookups. Each answer is a list of addresses."""
     answers, getaddrinfo = {}, socket.getaddrinfo
 
