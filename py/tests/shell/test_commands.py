@@ -3,6 +3,7 @@
 import json
 import os
 import pty
+import re
 import shlex
 import subprocess
 import sys
@@ -11,6 +12,7 @@ import pytest
 from click.testing import CliRunner
 from psycopg.conninfo import make_conninfo
 
+from servers import ROOT
 from shell.support import KEY, Agent, Sender, environment, wait_until
 from switchboard.cli.main import main
 from switchboard.crypto import Keyring, generate_key
@@ -170,7 +172,8 @@ def test_encodings_terminals_and_closed_pipes(cli, admin):
         os.close(descriptor)
 
 
-def test_maintenance_runs_due_jobs_even_if_one_fails(cli, admin):
+def test_maintenance_runs_due_jobs_even_if_one_fails(cli, admin, database_url, create_login):
+    cli.settings["database_url"] = make_conninfo(database_url, user=create_login("switchboard_cron"))
     admin.replace_function("prune", "raise exception 'broken'")
     report = cli.json("maintenance", status=1)
     assert list(report["failed"]) == ["prune"]
@@ -205,3 +208,8 @@ def test_secrets_rotate_keeps_a_secret_that_is_set_at_the_same_time(cli, admin, 
         wait_until(lambda: admin.column("select 1 from pg_locks where pg_backend_pid() = any (pg_blocking_pids(pid))"))
     assert rotation.result()["encrypted"] == 1
     assert stored_secrets(admin) == {"newer", created["signing_secret"]}
+
+
+def test_the_commands_in_the_documentation_work(cli):
+    lines = re.findall(r"^switchboard ([^#\n]+)", (ROOT / "docs/rest.md").read_text(), re.MULTILINE)
+    assert "Review pull request 42" in "".join(cli.text(line) for line in lines)
