@@ -44,7 +44,7 @@ bench: $(RUN) $(PEERS) ## Compare the speed with pgmq and Procrastinate; for opt
 
 clean: ## Stop the test servers, and remove installed packages and caches; keep the data
 	$(PYTHON) py/tests/servers.py
-	rm -rf .venv .mypy_cache .pytest_cache .ruff_cache dist py/tests/shell/typescript/node_modules
+	rm -rf .venv .mypy_cache .pytest_cache .ruff_cache dist py/tests/shell/*/node_modules
 
 $(RUN): pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
