@@ -28,6 +28,7 @@ class Cluster:
         self.url = f"http://127.0.0.1:{proxy.port}"
         self.proxy, self.start_process, self.log = proxy, start_process, log
         self.processes = {}
+        self.killed_at = []
         self.planned_kill = None
         self.lock = threading.Lock()
         proxy.intercept = self.intercept
@@ -54,6 +55,7 @@ class Cluster:
         process = self.processes.pop(index)
         process.kill()
         process.wait()
+        self.killed_at.append(time.time())
         answer = json.loads(data.rpartition(b"\r\n\r\n")[2])
         lost_answer.set_result(answer["result"]["structuredContent"] if "result" in answer else answer)
         return True
@@ -97,7 +99,7 @@ class Clients:
         return todo["id"]
 
     def keep_delivering(self, stop):
-        while not stop.wait(0.05):
+        while not stop.wait(0.1):
             self.deliver()
 
     def keep_working(self, stop):
@@ -202,13 +204,18 @@ def test_a_server_is_killed_every_ten_seconds(admin, cluster, clients, threads):
             client.result()
 
     after_lease, others = measure_delays(admin, clients)
-    print(f"{len(kinds)} kills, {len(clients.sent_at)} todos, {len(clients.failures)} repeated requests")
+    interval = (cluster.killed_at[-1] - cluster.killed_at[0]) / (len(kinds) - 1)
+    print(f"{len(kinds)} kills, one every {interval:.1f} s")
+    print(f"{len(clients.sent_at)} todos, {len(clients.failures)} repeated requests")
     print(f"{len(after_lease)} lost claims came back at most {max(after_lease):.2f} s after their lease")
     print(f"Every other todo was done within {max(others):.2f} s")
     assert len(clients.sent_at) > 300
     assert_each_todo_was_done_once(admin, clients)
-    # A kill can also lose the claims of other workers, one for each.
     assert set(lost_claims) <= set(attempts(admin, "expired"))
-    assert len(after_lease) <= len(kinds) * len(workers)
+    # A kill can also lose the claims of other workers. No claim may be lost at any other time.
+    query = "select date_part('epoch', claimed_at) from switchboard.attempts where outcome <> 'done'"
+    for claimed_at in admin.column(query):
+        assert any(abs(killed_at - claimed_at) < LATE_SECONDS for killed_at in cluster.killed_at)
     assert 0 <= min(after_lease) <= max(after_lease) < LATE_SECONDS
     assert max(others) < LATE_SECONDS
+    assert interval < 11, "The servers restarted too slowly. Run this test on an idle machine."
