@@ -34,6 +34,7 @@ select is(samples(name), expected, name) from (values
     ('todo_leases_expired_total', 'inbox 1'),
     ('todo_attempts_total', '1 inbox 6; 2 inbox 1'),
     ('webhook_deliveries_total', 'github signed accepted 1; github signed duplicate 2; github signed refused 3'),
+    ('notify_hook_notifications_total', 'delivered stalled 1'),
     ('admission_policies', 'inbox window_exhausted 1'),
     ('admission_deferred_todos', 'inbox window_exhausted 3'),
     ('admission_charged_total', 'inbox 7'),
