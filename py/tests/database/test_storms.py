@@ -157,6 +157,7 @@ def test_totals_are_exact_after_a_mixed_storm(db: Session, connect: Connect) -> 
     expected["expired"] = expected["claimed"] - expected["completed"] - expected["failed"] - expected["released"]
     totals = read_totals(db)
     assert 0 < totals.pop("charged") <= expected["claimed"]
+    del totals["nudged"]  # not a transition of a todo
     assert totals == expected
     for counter in "created", "claimed", "completed", "failed", "expired":
         assert db.value(f"select sum({counter}) from statistics") == expected[counter] > 0
