@@ -8,6 +8,7 @@ from starlette.requests import Request
 from starlette.responses import Response, StreamingResponse
 from starlette.routing import BaseRoute, Mount, Route
 from starlette.staticfiles import StaticFiles
+from starlette.types import Scope
 
 from switchboard.board.actions import ACTIONS
 from switchboard.board.forms import parse_arguments, read_form
@@ -29,6 +30,13 @@ SHOWN_ONCE = {"url": "URL", "credential": "Credential", "signing_secret": "Signi
 Handler = Callable[[Page, Visit], Awaitable[Response]]
 
 
+class Assets(StaticFiles):
+    async def get_response(self, path: str, scope: Scope) -> Response:
+        response = await super().get_response(path, scope)
+        response.headers.update(SECURITY_HEADERS | {"Cache-Control": "no-cache"})  # an upgrade changes the files
+        return response
+
+
 class Board:
     def __init__(self, settings: Settings, operations: Operations, listener: Listener, limits: RateLimits) -> None:
         self._live = LiveUpdates(operations, listener)
@@ -40,7 +48,7 @@ class Board:
         self._sign_in = SignIn(settings, operations.database, limits, self._renderer)
 
     def routes(self) -> list[BaseRoute]:
-        routes = [Mount("/static", StaticFiles(packages=[("switchboard.board", "static")])), *self._sign_in.routes()]
+        routes = [Mount("/static", Assets(packages=[("switchboard.board", "static")])), *self._sign_in.routes()]
         for page in PAGES:
             routes += [
                 Route(page.path, partial(self._handle, self._show, page)),

@@ -2,6 +2,7 @@
 
 const RECONNECT_MILLISECONDS = 3000;
 const FOCUSABLE = "a, button, summary, [tabindex]";
+const IN_USE = ":active, :is(input, select, textarea):focus, details[open] form, [data-edited]:not(details *)";
 
 const regions = [...document.querySelectorAll("[data-live]")];
 const lastHtml = new Map(regions.map((region) => [region, region.innerHTML]));
@@ -51,7 +52,7 @@ async function fetchRegions() {
 function isInUse(region) {
   const selection = getSelection();
   if (!selection.isCollapsed && selection.containsNode(region, true)) return true;
-  return region.querySelector(":active, [data-edited], details[open] form, :is(input, select, textarea):focus");
+  return region.querySelector(IN_USE);
 }
 
 // Keeps the focus, and the state of each <details> that has an id.
