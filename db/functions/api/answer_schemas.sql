@@ -39,7 +39,7 @@ with answers (names, fields) as (values
         headers_truncated boolean?, endpoint string, trust_mode string, title string?, todo_state string?,
         in_quarantine boolean?'),
     ('RefusedDelivery', 'id uuid, endpoint string, endpoint_id uuid, webhook_id uuid, received_at time, reason string'),
-    ('NotifyHook', 'id uuid, endpoint_id uuid, url string, queues string[]?, enabled boolean, failing_since time?,
+    ('NotifyHook', 'id uuid, endpoint_id uuid, url string, queues string[]?, failing_since time?,
         status string, last_error string?, calls_pending integer, created_at time'),
     ('HookCall', 'id uuid, todo_id uuid?, queue string?, reason string, outcome string, tries integer,
         last_tried_at time?, error string?'),
