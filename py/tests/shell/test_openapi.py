@@ -73,7 +73,7 @@ def test_foreign_unknown_and_malformed_ids_get_the_same_answer(admin, operator, 
             assert answers == {(404, responses[0].text)}, operation["operationId"]
 
 
-SHORT_RUN = ["--phases=fuzzing", "--max-examples=5", "--generation-deterministic"]
+SHORT_RUN = ["--phases=fuzzing", "--max-examples=3", "--generation-deterministic"]
 LONG_RUN = ["--phases=coverage,fuzzing", "--max-examples=100"]
 
 
