@@ -25,6 +25,10 @@ def run(*command: str | Path, script: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.parametrize("file", find_tests("**/*.sql"))
 def test_pgtap(file: str, helpers_database_url: str) -> None:
+    run_pgtap(file, helpers_database_url)
+
+
+def run_pgtap(file: str, url: str) -> None:
     script = rf"""
         \set ON_ERROR_STOP on
         begin;
@@ -33,7 +37,7 @@ def test_pgtap(file: str, helpers_database_url: str) -> None:
         select tap.finish();
         rollback;"""
     options = ["--no-psqlrc", "--quiet", "--no-align", "--tuples-only"]
-    result = run(DEBIAN / "bin/psql", *options, helpers_database_url, script=script)
+    result = run(DEBIAN / "bin/psql", *options, url, script=script)
     failed = re.search(r"^ *(not ok|# Looks like you failed) \d", result.stdout, re.MULTILINE)
     finished = re.search(r"^1\.\.[1-9]", result.stdout, re.MULTILINE)
     if result.returncode != 0 or failed or not finished:
