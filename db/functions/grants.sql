@@ -25,7 +25,7 @@ grant execute on function metrics, diagnose to switchboard_readonly, switchboard
 
 grant execute on function
     create_todo, create_todos, claim_next, claim, heartbeat, complete, complete_batch, complete_and_claim_next, fail,
-    release, retry, retry_failed, admit_claim
+    release, ask, retry, retry_failed, admit_claim
 to switchboard_worker, switchboard_app;
 
 grant execute on function
@@ -35,7 +35,7 @@ to switchboard_cron, switchboard_app;
 
 grant execute on function
     authenticate, list_tools, call, find_webhook, receive_delivery, refuse_delivery, take_doorbell, take_hook_calls,
-    close_doorbell, finish_hook_call, sign_in, sign_out
+    close_doorbell, finish_hook_call, answer, sign_in, sign_out
 to switchboard_app;
 
 grant execute on function

@@ -40,15 +40,15 @@ union all
 create or replace view switchboard.todos with (security_barrier) as
 select t.id, t.slug as endpoint, t.queue, t.state, t.status::text, t.title, t.attempt, t.max_attempts,
        t.owner, t.assignee, t.kind, t.source, t.trust_mode, t.idempotency_key, t.created_at,
-       t.available_at, t.claimed_at, t.lease_expires_at, t.next_retry_at, t.finished_at,
+       t.available_at, t.claimed_at, t.lease_expires_at, t.next_retry_at, t.finished_at, t.blocked_on,
        (select max(r.last_rung_at) from doorbell_rings r
         where r.endpoint_id = t.endpoint_id and r.todo_id = t.id) as last_rung_at,
        t.progress, t.result, t.payload, t.event_id, t.endpoint_id
 from visible_todos t;
 
 comment on view switchboard.todos is
-'One row per todo. state: pending, claimed, done or failed. status is more precise: it shows scheduled for a pending
-todo with a start time, and retrying or dead_letter for a failed one.';
+'One row per todo. state: pending, claimed, done or failed. status is more precise: a pending todo may be scheduled or
+blocked (blocked_on: answer or todos), and a failed one is retrying or a dead_letter.';
 
 
 create or replace view switchboard.attempts with (security_barrier) as
@@ -58,7 +58,7 @@ from visible_todos t,
 lateral (select * from all_attempts where endpoint_id = t.endpoint_id and todo_id = t.id offset 0) a;
 
 comment on view switchboard.attempts is
-'One row per ended attempt. outcome: done, failed, released, expired, overridden (by an operator) or revoked.';
+'One row per ended attempt. outcome: done, failed, released, asked, expired, overridden (by an operator) or revoked.';
 
 
 create or replace view switchboard.queues with (security_barrier) as
@@ -69,6 +69,7 @@ cross join lateral (
     select t.queue,
            count(*) filter (where t.status = 'pending') as pending,
            count(*) filter (where t.status = 'scheduled') as scheduled,
+           count(*) filter (where t.status = 'blocked') as blocked,
            count(*) filter (where t.status = 'claimed') as claimed,
            count(*) filter (where t.status = 'retrying') as retrying,
            count(*) filter (where t.status = 'dead_letter') as dead_letters,

@@ -34,6 +34,7 @@ create table endpoints (
     queues           text[] collate "C" not null,
     operations       text[] not null,
     lease_seconds    integer not null default 300,
+    max_claim_seconds integer not null default 86400,     -- heartbeats cannot extend a claim beyond this
     retention_days   integer not null default 30,
     retention_rows   integer not null default 500000,     -- 0: no limit
     max_webhooks     integer not null default 10,
@@ -90,8 +91,8 @@ create index audit_log_endpoint on audit_log (endpoint_id, id);
 
 -- Todos
 
--- Callers see four states: scheduled counts as pending; retrying and dead_letter count as failed.
-create type todo_status as enum ('pending', 'scheduled', 'claimed', 'retrying', 'dead_letter', 'done');
+-- Callers see four states: scheduled and blocked count as pending; retrying and dead_letter count as failed.
+create type todo_status as enum ('pending', 'scheduled', 'blocked', 'claimed', 'retrying', 'dead_letter', 'done');
 
 create table todos (
     endpoint_id     uuid not null,
@@ -108,7 +109,7 @@ create table todos (
     queue           text collate "C" not null,
     assignee        text collate "C" not null,            -- '': anybody
     claimed_at      timestamptz,
-    due_at          timestamptz,                          -- claimed: the lease expires; scheduled, retrying: it starts
+    due_at          timestamptz,                          -- claimed: the lease expires; otherwise its earliest start
     finished_at     timestamptz,                          -- set for done and dead_letter
     owner           text collate "C",
     lease_token     text collate "C",
@@ -121,6 +122,9 @@ create table todos (
     result          jsonb,
     title           text not null,
     payload         jsonb not null,
+    after           uuid[],                               -- the todos that must be done first
+    blocked_by      uuid[],                               -- those of them that are not done yet; null if none
+    dependents      uuid[],                               -- the todos that name this one in "after"
     primary key (id) with (fillfactor = 30)               -- a claim and a completion each add an entry
 ) with (
     fillfactor = 45,                                      -- a claim finds room on the same page, which saves WAL
@@ -148,7 +152,7 @@ create table attempts (
     claimed_at    timestamptz not null,
     ended_at      timestamptz not null,
     next_retry_at timestamptz,
-    outcome       text not null check (outcome in ('failed', 'released', 'expired', 'overridden', 'revoked')),
+    outcome       text not null check (outcome in ('failed', 'released', 'asked', 'expired', 'overridden', 'revoked')),
     progress      text,
     result        jsonb,
     primary key (endpoint_id, todo_id, number)
@@ -205,6 +209,7 @@ create table notify_hooks (
     id               uuid not null default gen_random_uuid(),
     url              text not null,
     queues           text[] collate "C",                  -- null: all
+    types            text[] not null,                     -- todo.ready, todo.question
     encrypted_secret bytea not null,
     previous_secret  bytea,
     previous_until   timestamptz,                         -- the previous secret is used until then
@@ -222,7 +227,8 @@ create table outbox (
     hook_id       uuid not null,
     todo_id       uuid,                                   -- null for a test call
     queue         text collate "C" not null,              -- '' for a test call
-    reason        text not null check (reason in ('created', 'requeued', 'reopened', 'stalled', 'missed', 'test')),
+    reason        text not null
+        check (reason in ('created', 'requeued', 'unblocked', 'reopened', 'stalled', 'missed', 'question', 'test')),
     tries         integer not null default 0,
     last_tried_at timestamptz,
     due_at        timestamptz,
@@ -402,7 +408,7 @@ create type switchboard.todo as (
     state text, title text, attempt integer, max_attempts integer, owner text collate "C", assignee text collate "C",
     kind text, source text, trust_mode text, idempotency_key text collate "C", event_id uuid, created_at timestamptz,
     available_at timestamptz, claimed_at timestamptz, next_retry_at timestamptz, finished_at timestamptz,
-    progress text, result jsonb, payload jsonb
+    blocked_on text, progress text, result jsonb, payload jsonb
 );
 comment on type switchboard.todo is 'A todo. Only a claim returns the lease_token.';
 
@@ -411,7 +417,7 @@ create type switchboard.created_todo as (
     state text, title text, attempt integer, max_attempts integer, owner text collate "C", assignee text collate "C",
     kind text, source text, trust_mode text, idempotency_key text collate "C", event_id uuid, created_at timestamptz,
     available_at timestamptz, claimed_at timestamptz, next_retry_at timestamptz, finished_at timestamptz,
-    progress text, result jsonb, payload jsonb, created boolean
+    blocked_on text, progress text, result jsonb, payload jsonb, created boolean
 );
 comment on type switchboard.created_todo is 'A todo, and whether this call created it.';
 

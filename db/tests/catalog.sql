@@ -44,11 +44,11 @@ create temp table allowed (roles, names) as values
      '{get_todo, list_todos, todo_history, admission_status, admission_window}'::text[]),
     ('{admin,app,readonly}', '{metrics, diagnose}'),
     ('{admin,app,worker}', '{create_todo, create_todos, claim_next, claim, heartbeat, complete, complete_batch,
-        complete_and_claim_next, fail, release, retry, retry_failed, admit_claim}'),
+        complete_and_claim_next, fail, release, ask, retry, retry_failed, admit_claim}'),
     ('{admin,app,cron}', '{reap_expired, requeue_due_retries, sweep_stalled, reopen_admission, retire_endpoints,
         aggregate_statistics, prune, refresh_scan_hints, late_jobs}'),
     ('{admin,app}', '{authenticate, list_tools, call, find_webhook, receive_delivery, refuse_delivery, take_doorbell,
-        close_doorbell, take_hook_calls, finish_hook_call, sign_in, sign_out}'),
+        close_doorbell, take_hook_calls, finish_hook_call, answer, sign_in, sign_out}'),
     ('{admin}', '{run, create_human, vend_endpoint, update_endpoint, rotate_credential, revoke_endpoint, bind_login,
         unbind_login, set_admission_policy, clear_admission_policy, pause_queue, resume_queue, list_secrets,
         replace_secret}');
@@ -82,7 +82,7 @@ select is_empty($$ select key from operations, jsonb_each(input_schema->'propert
 select create_endpoint('agent') as credential \gset
 create temp view tools as select tool->>'name' as name, tool from jsonb_array_elements(list_tools(:'credential')) tool;
 select set_eq('select name from tools', '{claim_next, claim, heartbeat, complete, fail, release, list_todos, get_todo,
-    read_event, admission_status}'::text[], 'the default grant');
+    ask, read_event, admission_status}'::text[], 'the default grant');
 select cmp_ok(length(json_strip_nulls(list_tools(:'credential')::json)::text), '<', 5500,  -- this removes the spaces
     'its tools take under 5,500 characters');
 select is_empty($$ select name from tools
@@ -93,7 +93,7 @@ select set_eq($$ select name from tools where tool @> '{"annotations": {"readOnl
 select set_eq($$ select name collate "default" from operations where access = 'by_name' $$, '{retry, create_todo,
     set_admission_policy, clear_admission_policy, create_webhook, list_webhooks, rotate_webhook, delete_webhook,
     add_webhook_route, list_webhook_routes, remove_webhook_route, create_notify_hook, list_notify_hooks,
-    rotate_notify_hook, delete_notify_hook}'::text[], 'what can be granted by name');
+    rotate_notify_hook, delete_notify_hook, pause_queue}'::text[], 'what can be granted by name');
 select update_endpoint('agent', p_operations => array_agg(name)) from operations where access in ('default', 'by_name');
 select is_empty($$ select name from tools
     where tool @? '$.**.properties.* ? (!exists(@."type") || (@."type" == "array" && !exists(@.items."type")))'

@@ -35,7 +35,7 @@ create function tests.clock() returns timestamptz
 language sql security definer
 as $$ select switchboard_private.now() $$;
 
--- The credentials that ask() uses, by slug or by the name of the operator.
+-- The credentials that api() uses, by slug or by the name of the operator.
 create table tests.callers (name text primary key, credential text not null);
 
 -- The start of most pgTAP files: Monday noon. Ada owns the endpoint "agent", and Bob owns "other".
@@ -65,7 +65,7 @@ language sql stable security definer
 as $$ select id from switchboard_private.todos where title = p_title order by id desc limit 1 $$;
 
 -- Calls an operation as the server does. p_id and p_token are added to the arguments as id and lease_token.
-create function tests.ask(
+create function tests.api(
     p_caller text, p_operation text, p_arguments jsonb = '{}', p_id uuid = null, p_token text = null)
 returns jsonb
 language sql security definer

@@ -12,6 +12,7 @@ HOLDER_ACTIONS = {
     "complete": "complete('agent', id_of('a'), %(caller)s)",
     "fail": "fail('agent', id_of('a'), %(caller)s)",
     "fail without retry": "fail('agent', id_of('a'), %(caller)s, p_retry => false)",
+    "ask": "ask('agent', id_of('a'), %(caller)s, 'Why?')",
     "release": "release('agent', id_of('a'), %(caller)s)",
     "release with a time": "release('agent', id_of('a'), %(caller)s, p_available_at => clock() + '1 hour')",
 }
@@ -22,6 +23,7 @@ EVENTS = {
 }
 ACTIONS = {
     "claim": "claim('agent', id_of('a'), %(caller)s)",
+    "answer": "answer('agent', id_of('a'), 'Because.')",
     "retry": "retry('agent', id_of('a'))",
     "discard": "run('discard', jsonb_build_object('id', id_of('a')))",
     **HOLDER_ACTIONS,
@@ -30,6 +32,7 @@ ACTIONS = {
 STEPS_TO = {
     "pending": [],
     "scheduled": ["claim", "release with a time"],
+    "blocked": ["claim", "ask"],
     "claimed": ["claim"],
     "retrying": ["claim", "fail"],
     "dead_letter": ["claim", "fail without retry"],

@@ -178,6 +178,7 @@ begin
         max_webhooks   = coalesce((p_settings->'max_webhooks')::integer, e.max_webhooks),
         expires_at     = case when p_settings->'never_expires' = 'true' then null
                               else coalesce(v_expires_at, e.expires_at) end,
+        max_claim_seconds    = coalesce((p_settings->'max_claim_seconds')::integer, e.max_claim_seconds),
         webhook_source_types = coalesce(text_array(p_settings->'webhook_source_types'), e.webhook_source_types)
     where e.id = p_endpoint_id;
     return refresh_endpoint(p_endpoint_id);
@@ -218,7 +219,8 @@ as $$
                                  union select b.login from bound_logins b where b.endpoint_id = e.id),
         limited_queues   = array(select p.queue from admission_policies p
                                  where p.endpoint_id = e.id and p.queue = any (e.queues)),
-        has_notify_hooks = exists (select from notify_hooks h where h.endpoint_id = e.id)
+        has_notify_hooks = exists (select from notify_hooks h
+                                   where h.endpoint_id = e.id and 'todo.ready' = any (h.types))
     where e.id = p_endpoint_id
     returning e
 $$;

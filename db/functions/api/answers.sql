@@ -27,10 +27,12 @@ declare
     v_json jsonb := todo_summary(p_todo) || bounded_field('result', p_todo.result, p_result_bytes) || coalesce((
         select jsonb_build_object('previous',
             jsonb_strip_nulls(jsonb_build_object('outcome', a.outcome, 'ended_at', a.ended_at))
-            || bounded_field('progress', to_jsonb(a.progress), 4100) || bounded_field('result', a.result, 2000))
+            || bounded_field('progress', to_jsonb(a.progress), 4100)
+            || bounded_field('result', case when a.outcome <> 'asked' then a.result end, 2000))
         from attempts a where a.endpoint_id = p_todo.endpoint_id and a.todo_id = p_todo.id
         order by a.number desc limit 1), '{}');
 begin
+    v_json := v_json || conversation_json(p_todo) || dependencies_json(p_todo.id);
     return v_json || bounded_field('payload', p_todo.payload, greatest(p_bytes - octet_length(v_json::text), 100));
 end $$;
 

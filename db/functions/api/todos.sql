@@ -211,7 +211,7 @@ declare
 begin
     select t.ctid into v_row from todos t
     where t.endpoint_id = (p_request.endpoint).id and t.id = p_request.id
-      and t.status in ('pending', 'scheduled', 'retrying')
+      and t.status in ('pending', 'scheduled', 'blocked', 'retrying')
     for no key update;
     if not found then
         perform raise_error('conflict', 'only a pending or retrying todo can be discarded');

@@ -95,6 +95,15 @@ declare
 begin
     if v_until <= switchboard_private.now() then
         perform raise_invalid('until', 'must be in the future');
+    elsif (p_request.caller).role = 'agent' then
+        perform lock_endpoint((p_request.endpoint).id);
+        if v_until > switchboard_private.now() + interval '7 days' then
+            perform raise_invalid('until', 'is required, and must be within 7 days');
+        elsif exists (select from admission_policies p
+                      where p.endpoint_id = (p_request.endpoint).id and p.queue = p_request.arguments->>'queue'
+                        and p.paused_until > v_until) then
+            perform raise_error('conflict', 'the queue is already paused for longer; only its owner can shorten that');
+        end if;
     end if;
     return change_policy(p_request, jsonb_build_object(
         'paused_until', v_until, 'pause_reason', one_line(p_request.arguments->>'reason', 200)));

@@ -17,8 +17,10 @@ begin
         perform raise_error('limit_exceeded', 'an endpoint can have 5 notify hooks; delete one first');
     end if;
 
-    insert into notify_hooks (endpoint_id, url, queues, encrypted_secret, created_at)
-    values (v_endpoint.id, p_request.arguments->>'url', v_queues, required_secret(p_request), switchboard_private.now())
+    insert into notify_hooks (endpoint_id, url, queues, types, encrypted_secret, created_at)
+    values (v_endpoint.id, p_request.arguments->>'url', v_queues,
+            coalesce(text_array(p_request.arguments->'types'), '{todo.ready}'),
+            required_secret(p_request), switchboard_private.now())
     returning * into v_hook;
     perform refresh_endpoint(v_endpoint.id), write_audit(p_request, v_hook.id::text, null, hook_json(v_hook));
     return jsonb_build_object('hook', hook_json(v_hook), 'signing_secret', null);
@@ -109,5 +111,5 @@ as $$
         'status', case when p_hook.disabled_until is not null then 'disabled'
                        when p_hook.failing_since is not null then 'failing' else 'ok' end,
         'last_error', p_hook.last_error, 'calls_pending', count_pending_calls(p_hook, 10000),
-        'created_at', p_hook.created_at)
+        'types', p_hook.types, 'created_at', p_hook.created_at)
 $$;

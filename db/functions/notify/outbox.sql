@@ -110,8 +110,14 @@ begin
     select p_endpoint_id, new_id(v_now), h.id, given.id, p_queue, p_reason, v_now
     from notify_hooks h, unnest(p_ids) given (id)
     where h.endpoint_id = p_endpoint_id and (h.queues is null or p_queue = any (h.queues))
+      and hook_call_type(p_reason) = any (h.types)
       and (select t.trust_mode from todos t where t.endpoint_id = p_endpoint_id and t.id = given.id) <> 'open';
 end $$;
+
+
+create or replace function switchboard_private.hook_call_type(p_reason text) returns text
+language sql immutable
+as $$ select case p_reason when 'test' then 'hook.test' when 'question' then 'todo.question' else 'todo.ready' end $$;
 
 
 -- A hook that has missed calls gets one call for each queue that still has ready todos. If that call fails too,
@@ -130,7 +136,11 @@ begin
         insert into outbox (endpoint_id, id, hook_id, todo_id, queue, reason, due_at)
         select e.id, new_id(p_now), v_hook.id, t.id, q, 'missed', p_now
         from endpoints e, unnest(e.queues) q, oldest_trusted_todo(e, q) t
-        where e.id = v_hook.endpoint_id and (v_hook.queues is null or q = any (v_hook.queues));
+        where e.id = v_hook.endpoint_id and (v_hook.queues is null or q = any (v_hook.queues))
+          and 'todo.ready' = any (v_hook.types);
+        update outbox o set outcome = null, tries = 0, due_at = p_now  -- questions are sent again while they are open
+        where 'todo.question' = any (v_hook.types) and o.endpoint_id = v_hook.endpoint_id and o.hook_id = v_hook.id
+          and o.reason = 'question' and o.outcome = 'failed';
     end loop;
 end $$;
 
@@ -175,7 +185,8 @@ begin
         return null;
     elsif p_call.reason = 'test' then
         null;  -- always sent
-    elsif v_todo.status is distinct from 'pending' or not has_room(p_endpoint, p_call.queue) then
+    elsif (case p_call.reason when 'question' then (as_todo(v_todo)).blocked_on = 'answer'
+                else v_todo.status = 'pending' and has_room(p_endpoint, p_call.queue) end) is not true then
         perform end_hook_call(p_call, 'skipped');
         return null;
     elsif p_hook.disabled_until is not null then  -- only one call an hour
@@ -191,8 +202,9 @@ begin
     update outbox o set tries = o.tries + 1, last_tried_at = v_now, due_at = v_now + interval '15 seconds'
     where o.endpoint_id = p_endpoint.id and o.id = p_call.id;
     return jsonb_strip_nulls(jsonb_build_object(
-        'type', case p_call.reason when 'test' then 'hook.test' else 'todo.ready' end,
-        'reason', p_call.reason, 'todo_id', v_todo.id, 'queue', v_todo.queue,
+        'type', hook_call_type(p_call.reason), 'reason', p_call.reason, 'todo_id', v_todo.id, 'queue', v_todo.queue,
         'kind', v_todo.kind, 'source', v_todo.source, 'summary', one_line(v_todo.title, 200),
-        'endpoint', p_endpoint.slug, 'attempt', v_todo.attempt, 'created_at', v_todo.created_at));
+        'endpoint', p_endpoint.slug, 'attempt', v_todo.attempt, 'created_at', v_todo.created_at,
+        'question', v_todo.result->'question', 'choices', v_todo.result->'choices',
+        'question_number', case when p_call.reason = 'question' then v_todo.claims end));
 end $$;

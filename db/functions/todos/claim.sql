@@ -68,7 +68,8 @@ begin
 
     -- IS TRUE keeps the planner on the primary key and off the partial indexes.
     perform move_due_rows(v_endpoint, array(
-        select t.ctid from todos t where t.endpoint_id = v_endpoint.id and t.id = p_id and (t.due_at <= v_now) is true
+        select t.ctid from todos t
+        where t.endpoint_id = v_endpoint.id and t.id = p_id and (t.due_at <= v_now and t.status <> 'blocked') is true
         for no key update skip locked));
     select t.ctid into v_row from todos t
     where t.endpoint_id = v_endpoint.id and t.id = p_id and (t.status = 'pending') is true
@@ -119,7 +120,8 @@ begin
     elsif p_seconds < 1 then
         perform raise_invalid('lease_ttl_seconds', 'must be at least 1');
     end if;
-    return least(coalesce(p_seconds, p_endpoint.lease_seconds), 86400) * interval '1 second';
+    return least(coalesce(p_seconds, p_endpoint.lease_seconds), p_endpoint.max_claim_seconds, 86400)
+         * interval '1 second';
 end $$;
 
 

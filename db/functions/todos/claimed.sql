@@ -4,6 +4,7 @@
 --   complete        done
 --   fail            retrying after a backoff, or a dead letter on the last attempt
 --   release         pending or scheduled; the attempt is given back
+--   ask             blocked until a person answers (questions.sql)
 --   lease expires   pending, or a dead letter on the last attempt
 --
 -- Only the todo's owner may call these functions, and a lease token must match if one is passed. The owner may still
@@ -23,23 +24,27 @@ set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit 
 set plan_cache_mode = force_generic_plan
 as $$
 declare
-    v_endpoint endpoints := find_endpoint(p_endpoint, 'heartbeat', p_owner);
-    v_lease    interval  := checked_lease(v_endpoint, p_owner, p_lease_ttl_seconds);
+    v_endpoint endpoints   := find_endpoint(p_endpoint, 'heartbeat', p_owner);
+    v_lease    interval    := checked_lease(v_endpoint, p_owner, p_lease_ttl_seconds);
+    v_now      timestamptz := switchboard_private.now();
     v_todo     switchboard.todo;
 begin
     update todos t
-    set due_at = switchboard_private.now() + v_lease,
+    set due_at = least(v_now + v_lease, t.claimed_at + v_endpoint.max_claim_seconds * interval '1 second'),
         progress = coalesce(shorten(nullif(p_progress, ''), 1000), t.progress)
     where t.endpoint_id = v_endpoint.id and t.id = p_id and is_claimed_by(t, p_owner, p_lease_token)
     returning (as_todo(t)).* into v_todo;
     if not found then
         perform raise_not_claimed(v_endpoint, p_id);
+    elsif v_todo.lease_expires_at <= v_now then
+        perform raise_error('conflict', 'the claim has reached the endpoint''s max_claim_seconds; stop working on it');
     end if;
     return v_todo;
 end $$;
 
 comment on function switchboard.heartbeat is
 'Renews your lease for p_lease_ttl_seconds from now (as in claim_next) and returns the todo.
+A claim cannot last longer than the endpoint''s max_claim_seconds, initially 24 hours.
 p_progress: a note for operators and for the next attempt, cut to 1,000 characters.
 Errors: invalid_argument, not_found, conflict (not claimed by you). SPEC-0003.';
 
@@ -114,6 +119,7 @@ declare
     v_endpoint endpoints   := find_endpoint(p_endpoint, 'complete', p_owner);
     v_now      timestamptz := switchboard_private.now();
     v_done     uuid[];
+    v_awaited  uuid[];
 begin
     if p_ids is null or cardinality(p_ids) > 1000 or array_ndims(p_ids) > 1 then
         perform raise_invalid('ids', 'must be an array of at most 1,000 ids');
@@ -129,14 +135,17 @@ begin
             result = checked_json('result', p_results[array_position(p_ids, t.id)])
         where t.endpoint_id = v_endpoint.id and t.id = any (p_ids)
           and is_claimed_by(t, p_owner, p_lease_tokens[array_position(p_ids, t.id)])
-        returning t.id, t.queue, t.attempt, t.claimed_at, uncounted_wait(t) as waited_from
+        returning t.id, t.queue, t.attempt, t.claimed_at, t.dependents, uncounted_wait(t) as waited_from
     ), counted as (
         insert into activity (endpoint_id, happened_at, amount, queue, counter, attempt, claimed_at, waited_from)
         select v_endpoint.id, v_now, count(*), d.queue, 'completed', d.attempt, d.claimed_at,
                d.claimed_at - avg(d.claimed_at - d.waited_from)
         from done d group by d.queue, d.attempt, d.claimed_at, d.waited_from is null
     )
-    select array_agg(d.id) into v_done from done d;
+    select array_agg(d.id), array_agg(d.id) filter (where d.dependents is not null) into v_done, v_awaited from done d;
+    if v_awaited is not null then
+        perform unblock_todos(array(select unnest(t.dependents) from todos t where t.id = any (v_awaited)), v_awaited);
+    end if;
     perform notify_reopened_queues(v_endpoint);
 
     if cardinality(v_done) = cardinality(p_ids) then
@@ -284,6 +293,9 @@ begin
     insert into activity (endpoint_id, happened_at, amount, queue, counter, attempt, claimed_at, waited_from)
     values (p_endpoint.id, v_todo.finished_at, 1, v_todo.queue, 'completed', v_todo.attempt, v_todo.claimed_at,
             uncounted_wait(v_todo));
+    if v_todo.dependents is not null then
+        perform unblock_todos(v_todo.dependents, array[p_id]);
+    end if;
     if v_todo.queue = any (p_endpoint.limited_queues) then
         perform notify_reopened_queues(p_endpoint);
     end if;

@@ -11,7 +11,8 @@ create or replace function switchboard.create_todo(
     p_source          text default null,
     p_assignee        text default null,
     p_max_attempts    integer default 5,
-    p_available_at    timestamptz default null)
+    p_available_at    timestamptz default null,
+    p_after           uuid[] default null)
 returns switchboard.created_todo
 language plpgsql security definer
 set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
@@ -20,7 +21,7 @@ declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'create_todo');
 begin
     return add_todo(v_endpoint, new_todo(v_endpoint, switchboard_private.now(), 'sql', p_queue, p_title, p_payload,
-        p_idempotency_key, p_kind, p_source, p_assignee, p_max_attempts, p_available_at));
+        p_idempotency_key, p_kind, p_source, p_assignee, p_max_attempts, p_available_at, p_after));
 end $$;
 
 comment on function switchboard.create_todo is
@@ -29,7 +30,9 @@ p_title: cut to 500 characters. p_payload: any JSON but null, up to 256 KiB and 
 p_idempotency_key: up to 512 bytes. p_kind, p_source: labels of up to 128 characters. p_max_attempts: 1 to 100.
 p_assignee: the only one who may claim it; the endpoint''s slug, a login bound to it, or its owner''s name.
 p_available_at: it cannot be claimed before this time.
-Errors: invalid_argument, too_large, forbidden (queue), not_found, conflict (endpoint revoked or expired). SPEC-0003.';
+p_after: up to 1,000 todos of the same person that must be done first. Until then, it is blocked.
+Errors: invalid_argument, too_large, limit_exceeded (1,000 todos already wait for one of p_after),
+forbidden (queue), not_found, conflict (endpoint revoked or expired). SPEC-0003.';
 
 
 create or replace function switchboard.create_todos(p_endpoint text, p_todos jsonb)
@@ -58,6 +61,8 @@ begin
     from unnest(v_todos) with ordinality t
     where t.id = v_ids[t.ordinality]
     group by t.queue;
+    perform add_dependencies(v_endpoint, t.id, v_ids[t.ordinality], t.after)
+    from unnest(v_todos) with ordinality t where t.after is not null;
 
     return query select v_ids[t.ordinality], t.id = v_ids[t.ordinality] from unnest(v_todos) with ordinality t;
 end $$;
@@ -72,7 +77,7 @@ Errors: those of create_todo; "index" in DETAIL is the position of the invalid e
 create or replace function switchboard_private.new_todo(
     p_endpoint endpoints, p_now timestamptz, p_trust_mode text, p_queue text, p_title text, p_payload jsonb,
     p_idempotency_key text, p_kind text, p_source text, p_assignee text default null,
-    p_max_attempts integer default null, p_available_at timestamptz default null)
+    p_max_attempts integer default null, p_available_at timestamptz default null, p_after uuid[] default null)
 returns todos
 language plpgsql
 as $$
@@ -120,6 +125,12 @@ begin
         v_todo.status := 'scheduled';
         v_todo.due_at := p_available_at;
     end if;
+    if cardinality(p_after) > 0 then
+        v_todo.status     := 'blocked';
+        v_todo.due_at     := coalesce(v_todo.due_at, p_now);
+        v_todo.after      := array(select distinct unnest(p_after) order by 1);
+        v_todo.blocked_by := v_todo.after;
+    end if;
     return v_todo;
 end $$;
 
@@ -131,18 +142,22 @@ returns todos
 language plpgsql
 as $$
 declare
-    v_names constant text[] := '{queue,title,payload,idempotency_key,kind,source,assignee,max_attempts,available_at}';
+    v_names constant text[] :=
+        '{queue,title,payload,idempotency_key,kind,source,assignee,max_attempts,available_at,after}';
+    v_after uuid[];
 begin
     if jsonb_typeof(p_fields) <> 'object' or p_fields - v_names <> '{}' then
         perform raise_invalid('todos', 'must contain objects with only these keys: ' || array_to_string(v_names, ', '));
     end if;
     -- The full validation is slow, and is not needed for a todo that has only strings and a payload.
-    if p_fields ?| '{max_attempts,available_at}' or p_fields - 'payload' @? 'strict $.* ? (@.type() != "string")' then
+    if p_fields ?| '{max_attempts,available_at,after}'
+       or p_fields - 'payload' @? 'strict $.* ? (@.type() != "string")' then
         p_fields := validate_object((select o.agent_schema from operations o where o.name = 'create_todo'), p_fields);
+        v_after  := array(select parse_uuid(jsonb_array_elements_text(p_fields->'after')));
     end if;
     return new_todo(p_endpoint, p_now, p_trust_mode, p_fields->>'queue', p_fields->>'title', p_fields->'payload',
         p_fields->>'idempotency_key', p_fields->>'kind', p_fields->>'source', p_fields->>'assignee',
-        (p_fields->>'max_attempts')::integer, (p_fields->>'available_at')::timestamptz);
+        (p_fields->>'max_attempts')::integer, (p_fields->>'available_at')::timestamptz, v_after);
 end $$;
 
 
@@ -192,6 +207,10 @@ begin
                              case when p_todo.status = 'pending' then array[p_todo.id] end, 'created');
     elsif v_result.queue <> all (p_endpoint.queues) and p_todo.event_id is null then
         perform raise_error('conflict', 'a todo in a queue that you cannot read has this idempotency key; use another');
+    end if;
+    if p_todo.after is not null then
+        perform add_dependencies(p_endpoint, p_todo.id, v_result.id, p_todo.after);
+        select (as_todo(t)).*, v_result.created into v_result from todos t where t.id = v_result.id;
     end if;
     return v_result;
 end $$;

@@ -15,7 +15,8 @@ end $$;
 
 comment on function switchboard.todo_history is
 'Returns the ended attempts of a todo with their full results, oldest first.
-outcome: done, failed, released, expired, overridden (by an operator) or revoked. Errors: not_found.';
+outcome: done, failed, released, asked, expired, overridden (by an operator) or revoked.
+The result of asked holds the question and its answer. Errors: not_found.';
 
 
 create or replace view switchboard_private.all_attempts as

@@ -51,11 +51,12 @@ as $$
         p_row.id, p_lease_token collate "C", case when p_row.status = 'claimed' then p_row.due_at end,
         p_row.endpoint_id, p_row.queue,
         case p_row.status when 'claimed' then 'claimed' when 'done' then 'done'
-                          when 'pending' then 'pending' when 'scheduled' then 'pending' else 'failed' end,
+                          when 'retrying' then 'failed' when 'dead_letter' then 'failed' else 'pending' end,
         p_row.title, p_row.attempt, p_row.max_attempts, p_row.owner, nullif(p_row.assignee, ''),
         p_row.kind, p_row.source, p_row.trust_mode, p_row.idempotency_key, p_row.event_id, p_row.created_at,
         case when p_row.status = 'scheduled' then p_row.due_at end, p_row.claimed_at,
         case when p_row.status = 'retrying' then p_row.due_at end, p_row.finished_at,
+        case when p_row.status <> 'blocked' then null when p_row.blocked_by is null then 'answer' else 'todos' end,
         p_row.progress, p_row.result, p_row.payload)::switchboard.todo
 $$;
 
@@ -85,7 +86,7 @@ set plan_cache_mode = force_custom_plan set enable_bitmapscan = off
 as $$
 declare
     v_statuses todo_status[] := case p_state
-        when 'pending' then '{pending,scheduled}' when 'claimed' then '{claimed}' when 'done' then '{done}'
+        when 'pending' then '{pending,scheduled,blocked}' when 'claimed' then '{claimed}' when 'done' then '{done}'
         when 'failed' then '{retrying,dead_letter}' else enum_range(null::todo_status) end;
 begin
     return query

@@ -63,6 +63,9 @@ begin
                and (select l.id from live_todo(t.endpoint_id, t.idempotency_key) l) <> t.id) then
         raise unique_violation;
     end if;
+    update todos t set status = 'blocked', due_at = switchboard_private.now(), finished_at = null, result = null
+    where t.ctid = any (p_rows) and t.blocked_by is not null;
+    -- The update has moved the blocked rows, so p_rows now finds only the others.
     perform make_pending(p_endpoint, p_rows, p_reset_attempts => true);
 exception when unique_violation then
     perform raise_error('conflict', 'a live todo has the same idempotency key; retry after it has ended');

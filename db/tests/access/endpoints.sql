@@ -32,7 +32,7 @@ select rotate_credential(:'endpoint_id') as rotated \gset
 select is(authenticate(:'credential', 'new'), null, 'a rotated credential stops working');
 select isnt(authenticate(:'rotated', 'new'), null, 'the new one works');
 select is(authenticate(:'rotated'), null, 'an agent is not an operator');
-select ask('ada', 'rotate_credential', '{"endpoint": "new", "grace_seconds": 300}');
+select api('ada', 'rotate_credential', '{"endpoint": "new", "grace_seconds": 300}');
 select isnt(authenticate(:'rotated', 'new'), null, 'an old credential works during the grace period');
 select is(run('get_endpoint', '{"endpoint": "new"}') #>> '{endpoint,connected}', 'true', 'its agent is connected');
 select advance_clock('5 minutes');
@@ -40,41 +40,41 @@ select is(authenticate(:'rotated', 'new'), null, 'it stops working afterwards');
 select is(run('get_endpoint', '{"endpoint": "new"}') #>> '{endpoint,connected}', 'false', 'a silent agent is not');
 
 select add_todos('review', 'reviews', 'new'), update_endpoint('new', '{inbox}');
-select expect_json('an update keeps the other settings', ask('ada', 'get_endpoint', '{"endpoint": "new"}'),
+select expect_json('an update keeps the other settings', api('ada', 'get_endpoint', '{"endpoint": "new"}'),
     '{"endpoint": {"channels": true, "operations": ["create_webhook"], "retention_rows": 500000}}');
 select is_empty($$ select claim_next('new', 'w') $$, 'a queue that left the grant is not claimed');
 
 -- Expiry and revocation
 select add_todos('a'), update_endpoint('agent', p_expires_at => clock() + '1 hour'), advance_clock('1 hour');
-select expect_error('an expired endpoint cannot call', ask('agent', 'list_todos'), 'unauthenticated');
+select expect_error('an expired endpoint cannot call', api('agent', 'list_todos'), 'unauthenticated');
 select is_empty($$ select claim_next('agent', 'w') $$, 'or claim');
 select expect('or get a credential that would not work', $$ select rotate_credential('agent') $$, 'conflict');
 select is(retire_endpoints(), 1, 'maintenance ends its todos');
 select update_endpoint('agent', p_expires_at => 'infinity'), retry('agent', id_of('a'));
-select expect_json('the expiry can be removed', ask('agent', 'claim_next'), '{"todo": {"title": "a"}}');
+select expect_json('the expiry can be removed', api('agent', 'claim_next'), '{"todo": {"title": "a"}}');
 
 select count(create_todo('agent', 'inbox', 'x')) from generate_series(1, 1004);
 select revoke_endpoint('agent');
-select expect_error('a revoked endpoint cannot call', ask('agent', 'list_todos'), 'unauthenticated');
+select expect_error('a revoked endpoint cannot call', api('agent', 'list_todos'), 'unauthenticated');
 select is_empty($$ select claim_next('agent', 'w') $$, 'or claim what is left');
 select is(retire_endpoints(), 5, 'revoking ends 1,000 todos, and maintenance the rest');
 select expect('the running attempt is recorded', 'select outcome from attempts', 'revoked');
 select expect('revoking is final:' || query, 'select ' || query, 'conflict') from unnest(array[
     $$ create_todo('agent', 'inbox', 'x') $$, $$ retry('agent', id_of('a')) $$, $$ retry_failed('agent', 'inbox') $$,
     $$ rotate_credential('agent') $$, $$ update_endpoint('agent', p_expires_at => 'infinity') $$]) query;
-select expect_json('changes are in the audit log', ask('ada', 'list_audit'), '{"audit": [{"operation": "vend_endpoint"},
+select expect_json('changes are in the audit log', api('ada', 'list_audit'), '{"audit": [{"operation": "vend_endpoint"},
     {"operation": "rotate_credential"}, {"operation": "update_endpoint"}, {"operation": "revoke_endpoint"}]}');
 
 -- Operator tokens
-select t->>'id' as id, t->>'token' as token from ask('bob', 'create_token', '{"name": "laptop"}') t \gset
+select t->>'id' as id, t->>'token' as token from api('bob', 'create_token', '{"name": "laptop"}') t \gset
 select matches(:'token'::text, '^sbo_[A-Za-z0-9_-]{40,}$', 'the form of a token');
 select expect_json('tokens are listed', call(:'token', 'list_tokens'), '{"tokens": [{"name": "laptop"}]}');
 select call(:'token', 'vend_endpoint', '{"slug": "mine", "queues": ["inbox"]}');
-select ask('bob', 'revoke_token', '{}', :'id');
+select api('bob', 'revoke_token', '{}', :'id');
 select expect_error('a revoked token stops working', call(:'token', 'list_tokens'), 'unauthenticated');
-select is(jsonb_path_query_array(ask('bob', 'list_endpoints'), '$.endpoints.slug'), '["mine", "other"]',
+select is(jsonb_path_query_array(api('bob', 'list_endpoints'), '$.endpoints.slug'), '["mine", "other"]',
     'operators own the endpoints that they create');
-select ask('bob', 'create_token', jsonb_build_object('expires_at', clock() + '1 hour'))->>'token' as token \gset
+select api('bob', 'create_token', jsonb_build_object('expires_at', clock() + '1 hour'))->>'token' as token \gset
 select expect_json('a token identifies its person', authenticate(:'token'), '{"name": "bob", "kind": "token"}');
 select advance_clock('1 hour');
 select expect_error('an expired token stops working', call(:'token', 'list_tokens'), 'unauthenticated');

@@ -4,8 +4,8 @@ create role tap_worker in role switchboard_worker;
 create role tap_reader in role switchboard_readonly;
 create role tap_both in role switchboard_worker, switchboard_readonly;
 
-select create_endpoint('second'), ask('ada', 'add_webhook_route', '{"target": "second"}', webhook),
-       receive_delivery(token, '1', '{}'), ask('ada', 'update_webhook', '{"quarantine": true}', webhook),
+select create_endpoint('second'), api('ada', 'add_webhook_route', '{"target": "second"}', webhook),
+       receive_delivery(token, '1', '{}'), api('ada', 'update_webhook', '{"quarantine": true}', webhook),
        receive_delivery(token, '2', '{}')
 from add_webhook('github');
 select complete(slug, id, 'w') from unnest('{agent,second}'::text[]) slug, claim_next(slug, 'w');

@@ -20,12 +20,12 @@ select sign_in(new_link()) as session, advance_clock('30 days') \gset
 select is(authenticate(:'session'), null, 'and after 30 days in any case');
 
 -- Tokens
-select sign_in(t->>'token') as session, t->>'id' as token_id from ask('ada', 'create_token') t \gset
+select sign_in(t->>'token') as session, t->>'id' as token_id from api('ada', 'create_token') t \gset
 select isnt(authenticate(:'session'), null, 'a token starts a session');
-select ask('ada', 'revoke_token', p_id => :'token_id');
+select api('ada', 'revoke_token', p_id => :'token_id');
 select is(authenticate(:'session'), null, 'which is revoked with it');
 select sign_in(t->>'token') as session, t->>'token' as token
-from ask('ada', 'create_token', jsonb_build_object('expires_at', clock() + '1 hour')) t \gset
+from api('ada', 'create_token', jsonb_build_object('expires_at', clock() + '1 hour')) t \gset
 select advance_clock('1 hour');
 select is(authenticate(:'session'), null, 'and expires with it');
 select is(sign_in(:'token'), null, 'an expired token is refused');
@@ -43,7 +43,7 @@ select is(authenticate(:'session'), null, 'which is removed with it');
 
 -- Limits and signing out everywhere
 select count(sign_in(credential)) from callers, generate_series(1, 101) where name in ('ada', 'bob');
-select new_link() as link, ask('ada', 'revoke_sessions') \gset
-select is(ask('ada', 'list_sessions'), '{"sessions": []}', 'signing out ends all of a person''s sessions');
+select new_link() as link, api('ada', 'revoke_sessions') \gset
+select is(api('ada', 'list_sessions'), '{"sessions": []}', 'signing out ends all of a person''s sessions');
 select is(sign_in(:'link'), null, 'and unused links');
-select is(jsonb_array_length(ask('bob', 'list_sessions')->'sessions'), 100, 'others keep theirs, up to 100');
+select is(jsonb_array_length(api('bob', 'list_sessions')->'sessions'), 100, 'others keep theirs, up to 100');

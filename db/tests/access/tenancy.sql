@@ -8,14 +8,14 @@ select update_endpoint('other',
 select * from add_webhook('github') \gset
 select receive_delivery(:'token', '{}', '{}'), refuse_delivery(:'token', 'bad_signature'), add_todos('a'),
        set_admission_policy('agent', 'inbox', '{"max_in_flight": 9}'), create_endpoint('second'),
-       ask('ada', 'add_webhook_route', '{"target": "second"}', :'webhook');
+       api('ada', 'add_webhook_route', '{"target": "second"}', :'webhook');
 select lease_token, endpoint_id from claim('agent', id_of('a'), 'other') \gset
 select advance_clock('3 minutes'), aggregate_statistics();  -- a stalled queue, and totals
 select sign_in(credential) from callers where name = 'ada';
 create temp table ids (resource, id) as values
     ('todos', id_of('a')), ('webhooks', :'webhook'), ('hooks', add_notify_hook()), ('events', (select id from events)),
-    ('tokens', (ask('ada', 'create_token')->>'id')::uuid),
-    ('sessions', (ask('ada', 'list_sessions') #>> '{sessions,0,id}')::uuid);
+    ('tokens', (api('ada', 'create_token')->>'id')::uuid),
+    ('sessions', (api('ada', 'list_sessions') #>> '{sessions,0,id}')::uuid);
 
 -- One row for each argument that names something of Ada's, with valid values for the other required arguments.
 create temp table cases as
@@ -23,7 +23,7 @@ select o.name, o.access, named.key, named.value, (
     select coalesce(jsonb_object_agg(key, value), '{}')
     from jsonb_each(jsonb_build_object('lease_token', :'lease_token') || '{"queue": "inbox", "queues": ["inbox"],
         "title": "x", "policy": {"max_in_flight": 1}, "source_type": "github", "target": "second", "slug": "x",
-        "url": "https://example.com/"}')
+        "question": "x", "answer": "x", "url": "https://example.com/"}')
     where o.input_schema->'required' ? key or (key = 'lease_token' and o.input_schema->'properties' ? key)) as arguments
 from operations o left join ids on resource = split_part(o.http_path, '/', 4),
 lateral (values ('id', id::text), ('endpoint', 'agent'), ('endpoint', :'endpoint_id'), ('human', 'ada'))
@@ -31,15 +31,15 @@ lateral (values ('id', id::text), ('endpoint', 'agent'), ('endpoint', :'endpoint
 where o.access <> 'administrator' and o.input_schema->'properties' ? named.key;
 
 select is(array_agg(answer #>> '{error,code}'), '{not_found}', format('%s by %s with a foreign %s', name, caller, key))
-from (select distinct name, key, caller, ask(caller, name, arguments || jsonb_build_object(key, given)) as answer
+from (select distinct name, key, caller, api(caller, name, arguments || jsonb_build_object(key, given)) as answer
       from cases, unnest('{bob,other}'::text[]) caller, unnest(array[value, gen_random_uuid()::text, ''' or 1=1']) given
       where caller = 'bob' or (key = 'id' and access <> 'operator')) answers
 group by name, key, caller;
 select expect_error('an agent cannot name an endpoint in ' || name,
-    ask('other', name, arguments || jsonb_build_object(key, value)), 'invalid_argument: endpoint')
+    api('other', name, arguments || jsonb_build_object(key, value)), 'invalid_argument: endpoint')
 from cases where value = 'agent' and access <> 'operator';
 
-select is(ask(caller, name)::text ~ concat_ws('|', '"agent"', '"ada"', :'endpoint_id', ids.id), caller = 'ada',
+select is(api(caller, name)::text ~ concat_ws('|', '"agent"', '"ada"', :'endpoint_id', ids.id), caller = 'ada',
           format('%s by %s shows Ada''s rows only to her', name, caller))
 from operations, ids, unnest('{ada,bob,other}'::text[]) caller
 where http_method = 'GET' and input_schema->'required' = '[]'
@@ -63,6 +63,6 @@ select expect(query, 'select ' || query, 'not_found') from unnest(array[
     $$ claim('agent', gen_random_uuid(), 'w') $$]) query;
 
 -- The same calls by Ada find their target, so the cases above were refused only because of the caller.
-select matches(coalesce(ask('ada', name, arguments || jsonb_build_object(key, value)) #>> '{error,code}', 'ok'),
+select matches(coalesce(api('ada', name, arguments || jsonb_build_object(key, value)) #>> '{error,code}', 'ok'),
                '^(ok|conflict)$', name || ' works for the owner')
 from (select * from cases order by name ~ '^(delete|revoke)', name) deletions_last;

@@ -2,7 +2,7 @@
 call set_up();
 create temp table answers (operation text, answer jsonb);
 create function tests.measure(p_operation text, p_arguments jsonb, p_id uuid = null, p_token text = null) returns jsonb
-language sql as $$ insert into answers values ($1, ask('agent', $1, $2, $3, $4)) returning answer $$;
+language sql as $$ insert into answers values ($1, api('agent', $1, $2, $3, $4)) returning answer $$;
 
 create function tests.read_pieces(p_operation text, p_arguments jsonb, p_id uuid) returns text language sql as $$
     with recursive pieces (piece) as (

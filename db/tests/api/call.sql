@@ -4,17 +4,17 @@ call set_up();
 select expect_error('an invalid credential', call(credential, 'list_todos'), 'unauthenticated')
 from unnest(array['sbk_unknown', '', null]) credential;
 select is(list_tools('sbk_unknown'), '[]', 'it has no tools');
-select expect_error('an unknown operation', ask('agent', 'unknown'), 'forbidden');
-select is(ask('agent', name), ask('agent', 'unknown'), name || ' looks unknown to an agent')
+select expect_error('an unknown operation', api('agent', 'unknown'), 'forbidden');
+select is(api('agent', name), api('agent', 'unknown'), name || ' looks unknown to an agent')
 from operations where access <> 'default';
-select expect_error(name || ' is not for operators', ask('ada', name), 'forbidden')
+select expect_error(name || ' is not for operators', api('ada', name), 'forbidden')
 from unnest('{bind_login,unbind_login,create_human,list_humans}'::text[]) name;
 select expect('run as a person has only their rights',
     $$ select run('get_endpoint', '{"endpoint": "agent"}', p_as => 'bob') $$, 'not_found');
 select expect('the person must exist', $$ select run('list_endpoints', p_as => 'nobody') $$, 'not_found');
 select expect('arguments are an object', $$ select run('list_todos', '[1]') $$, 'invalid_argument: arguments');
 
-select expect_error(operation || arguments, ask('agent', operation, arguments::jsonb), 'invalid_argument: ' || field)
+select expect_error(operation || arguments, api('agent', operation, arguments::jsonb), 'invalid_argument: ' || field)
 from (values
     ('claim',      '{}',                                          'id'),
     ('complete',   '{"id": "x"}',                                 'lease_token'),
@@ -36,10 +36,10 @@ select is_empty($$
     end $$, 'a value of the wrong type is named, for every argument of every operation');
 
 select add_todos('a b c d');
-select expect_json(empty || ' counts as left out', ask('agent', 'claim_next',
+select expect_json(empty || ' counts as left out', api('agent', 'claim_next',
     jsonb_build_object('queues', empty::jsonb, 'lease_ttl_seconds', empty::jsonb)), '{"empty": false}')
 from unnest(array['null', '""', '[]']) empty;
-select expect_json('a very long lease is cut', ask('agent', 'claim_next', '{"lease_ttl_seconds": 1e30}'),
+select expect_json('a very long lease is cut', api('agent', 'claim_next', '{"lease_ttl_seconds": 1e30}'),
     '{"todo": {"lease_expires_at": "2030-01-08T12:00:04+00:00"}}');
 select is((get_todo('agent', (answer #>> '{todo,id}')::uuid)).payload, payload, 'a payload is kept: ' || payload::text)
 from jsonb_array_elements('["", [], false, {"a": null}]') payload,

@@ -21,7 +21,7 @@ from add_webhook('generic');
 select expect_json('a hook call has the same text and time', (select body from take_hook_calls()), jsonb_build_object(
     'summary', E'generic delivery: issues u0020 \\s', 'created_at', '2030-01-07T12:00:00+00:00'));
 select advance_clock('1 minute'), advance_hints(), refresh_scan_hints();
-select expect_json('times and windows are in UTC', ask('agent', 'claim_next'), '{
+select expect_json('times and windows are in UTC', api('agent', 'claim_next'), '{
     "todo": {"lease_expires_at": "2030-01-07T12:06:00+00:00"},
     "admission": {"window_resets_at": "2030-01-08T00:00:00+00:00"}}');
 select is((pause_queue('agent', 'inbox', '2030-02-01 00:00Z')).next_eligible_at, '2030-02-01 00:00Z',

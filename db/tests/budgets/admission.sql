@@ -6,7 +6,7 @@ prepare budget as select status, in_flight, used, remaining from admission_statu
 -- Claims per window
 select add_todos('a b c d e f g h i');
 select set_admission_policy('agent', 'inbox', '{"max_claims_per_window": 6, "window": {"period": "day"}}');
-select expect_json('a claim shows what is left', ask('agent', 'claim_next'), '{"admission": {"in_flight": 1,
+select expect_json('a claim shows what is left', api('agent', 'claim_next'), '{"admission": {"in_flight": 1,
     "max_claims_per_window": 6, "used": 1, "remaining": 5, "window_resets_at": "2030-01-08T00:00:00+00:00"}}');
 select release('agent', id_of('a'), 'agent'), claim('agent', id_of('a'), 'w'), fail('agent', id_of('a'), 'w');
 select expect('release and fail refund nothing', 'execute budget', 'open, 0, 2, 4');
@@ -18,15 +18,15 @@ select expect('a batch is cut to what is left', 'execute take(9)', 'b; c');
 select complete('agent', id, 'w') from todos where state = 'claimed';
 select expect('complete refunds nothing', 'execute budget', 'window_exhausted, 0, 6, 0');
 
-select is(ask('agent', 'claim_next'), '{"empty": true, "deferred": [{"queue": "inbox", "reason": "window_exhausted",
+select is(api('agent', 'claim_next'), '{"empty": true, "deferred": [{"queue": "inbox", "reason": "window_exhausted",
     "pending": 6, "next_eligible_at": "2030-01-08T00:00:00+00:00", "exact": true}]}', 'claim_next says why and when');
-select is(ask('agent', 'claim_next', '{"queues": ["reviews"]}'), '{"empty": true}', 'but not about other queues');
-select expect_json(caller || ' cannot claim by id', ask(caller, 'claim', p_id => id_of('d')),
+select is(api('agent', 'claim_next', '{"queues": ["reviews"]}'), '{"empty": true}', 'but not about other queues');
+select expect_json(caller || ' cannot claim by id', api(caller, 'claim', p_id => id_of('d')),
     '{"error": {"code": "deferred", "reason": "window_exhausted", "next_eligible_at": "2030-01-08T00:00:00+00:00"}}')
 from unnest('{agent,ada}'::text[]) caller;
 select expect('admit_claim is refused', $$ select admit_claim('agent', 'inbox') $$, 'deferred');
 select is_empty($$ select complete_and_claim_next('agent', null, 'w', p_queues => '{inbox}') $$, 'so is this claim');
-select expect_json('a deferred todo stays pending and says why', ask('agent', 'get_todo', p_id => id_of('d')),
+select expect_json('a deferred todo stays pending and says why', api('agent', 'get_todo', p_id => id_of('d')),
     '{"todo": {"state": "pending", "attempt": 0, "admission": {"reason": "window_exhausted"}}}');
 select add_todos('review', 'reviews'), add_todos('foreign', 'inbox', 'other');
 select expect('a deferred queue does not hide the next one', 'execute take(9)', 'review');
@@ -42,7 +42,7 @@ select is((admit_claim('agent', 'inbox')).used, 2, 'admit_claim charges one clai
 select set_admission_policy('agent', 'inbox', '{"max_claims_per_window": 1, "window": {"period": "day"}}');
 select expect('a limit can be lowered below its use', 'execute budget', 'window_exhausted, 1, 2, 0');
 select expect_json('past windows are kept',
-    ask('ada', 'get_admission_policy', '{"endpoint": "agent", "queue": "inbox"}'),
+    api('ada', 'get_admission_policy', '{"endpoint": "agent", "queue": "inbox"}'),
     '{"windows": [{"used": 2}, {"window_start": "2030-01-07T00:00:00+00:00", "used": 6}]}');
 
 -- Claims in flight
@@ -66,7 +66,7 @@ select expect('the lower of two limits counts', $$ select count(*) from claim_ne
 select complete('agent', id_of('i'), 'w');
 -- As if an update of the system had removed the zone.
 update switchboard_private.admission_policies set policy = jsonb_set(policy, '{window,tz}', '"Europe/Atlantis"');
-select expect_json('an unknown time zone admits nothing', ask('agent', 'claim_next'),
+select expect_json('an unknown time zone admits nothing', api('agent', 'claim_next'),
     '{"empty": true, "deferred": [{"reason": "admission_unavailable"}]}');
 select clear_admission_policy('agent', 'inbox');
 select expect('without the budget, the rest is claimed',

@@ -16,13 +16,13 @@ select expect('the queue must be granted', $$ select pause_queue('agent', 'ungra
 select is_empty($$ select admission_status('agent') $$, 'queues have no budget at first');
 
 \set budget '{"queue": "inbox", "policy": {"max_in_flight": 3}}'
-select expect_error('an agent cannot set its own budget', ask('agent', 'set_admission_policy', :'budget'), 'forbidden');
+select expect_error('an agent cannot set its own budget', api('agent', 'set_admission_policy', :'budget'), 'forbidden');
 select update_endpoint('agent', p_operations => '{claim_next,set_admission_policy}');
-select ask('agent', 'set_admission_policy', :'budget'), advance_clock('1 second');
-select expect_json('unless that is granted; the right to claim includes reading it', ask('agent', 'admission_status'),
+select api('agent', 'set_admission_policy', :'budget'), advance_clock('1 second');
+select expect_json('unless that is granted; the right to claim includes reading it', api('agent', 'admission_status'),
     '{"queues": [{"queue": "inbox", "max_in_flight": 3}]}');
 select set_admission_policy('agent', 'inbox', '{"max_in_flight": 4}'), advance_clock('1 second');
-select ask('ada', 'clear_admission_policy', '{"endpoint": "agent", "queue": "inbox"}');
+select api('ada', 'clear_admission_policy', '{"endpoint": "agent", "queue": "inbox"}');
 select expect('the audit log outlives the budget', $$
     select a->'actor', a #> '{before,policy,max_in_flight}', a #> '{after,policy,max_in_flight}'
     from jsonb_array_elements(run('get_admission_policy', '{"endpoint": "agent", "queue": "inbox"}')->'audit') a $$,
@@ -37,9 +37,9 @@ select expect('a policy is replaced as a whole', $$ select max_in_flight, window
 select add_todos('a b');
 select claim('agent', id_of('a'), 'w');
 select pause_queue('agent', 'inbox', p_reason => 'deploy');
-select expect_json('workers see the reason for a pause', ask('agent', 'claim_next'),
+select expect_json('workers see the reason for a pause', api('agent', 'claim_next'),
     '{"deferred": [{"reason": "paused", "pause_reason": "deploy", "next_eligible_at": null}]}');
-select expect_json('so do operators', ask('ada', 'list_queues'),
+select expect_json('so do operators', api('ada', 'list_queues'),
     '{"queues": [{"queue": "inbox", "budget_status": "paused", "pause_reason": "deploy"}]}');
 select is((complete('agent', id_of('a'), 'w')).state, 'done', 'running work can finish');
 select expect('a pause keeps the budget',
@@ -53,3 +53,9 @@ select reopen_admission();
 select expect('so does maintenance', $$ select claim('agent', id_of('b'), 'w') $$, 'deferred');
 select advance_clock('1 hour');
 select expect('a pause ends by itself', $$ select title from claim_next('agent', 'w') $$, 'b');
+
+select update_endpoint('other', p_operations => '{pause_queue}');
+select expect_error(description,
+    api('other', 'pause_queue', jsonb_build_object('queue', 'inbox', 'until', clock() + duration)), error)
+from (values ('an agent pauses its queue', interval '2 hours', ''), ('it cannot shorten a pause', '1 hour', 'conflict'),
+             ('or pause without an end', null, 'invalid_argument: until')) cases (description, duration, error);

@@ -1,9 +1,9 @@
 -- Late maintenance and stalled queues.
 call set_up();
 create temp view late as
-select name from jsonb_to_recordset(ask('ada', 'get_health')->'jobs') j (name text, late boolean) where late;
+select name from jsonb_to_recordset(api('ada', 'get_health')->'jobs') j (name text, late boolean) where late;
 create temp view stalled as
-select * from jsonb_to_recordset(ask('ada', 'get_health')->'stalled_queues') s (queue text, nudges integer);
+select * from jsonb_to_recordset(api('ada', 'get_health')->'stalled_queues') s (queue text, nudges integer);
 
 select ok('prune' in (table late), 'a job that has never run is late');
 select prune(), advance_clock('3 minutes');

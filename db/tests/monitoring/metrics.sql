@@ -39,9 +39,9 @@ select is(samples(name), expected, name) from (values
     ('admission_deferred_todos', 'inbox window_exhausted 3'),
     ('admission_charged_total', 'inbox 7'),
     ('admission_refusals_total', 'inbox window_exhausted 1')) metrics (name, expected);
-select expect_json('operators can list the totals', ask('ada', 'list_totals', '{"queue": "inbox"}'),
+select expect_json('operators can list the totals', api('ada', 'list_totals', '{"queue": "inbox"}'),
     '{"totals": [{"endpoint": "agent", "counter": "delivery:github:refused", "total": 3}]}');
-select is(ask('ada', 'list_totals', '{"queue": "reviews"}'), '{"totals": []}', 'and choose a queue');
+select is(api('ada', 'list_totals', '{"queue": "reviews"}'), '{"totals": []}', 'and choose a queue');
 
 -- Many queues
 select create_endpoint('old' || n, array['z' || n]), add_todos('a', 'z' || n, 'old' || n) from generate_series(1, 60) n;

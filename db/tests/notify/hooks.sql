@@ -22,10 +22,10 @@ select expect('the outcome is counted once', $$ select counter, total from total
 
 select add_todos('1 2 3 4 5 6 7 8 9 10');
 select send_hook_calls('503'), advance_clock('5 seconds') from generate_series(1, 3);
-select expect_json('many failures in a short time do not switch a hook off', ask('ada', 'list_notify_hooks'),
+select expect_json('many failures in a short time do not switch a hook off', api('ada', 'list_notify_hooks'),
     '{"hooks": [{"status": "failing", "last_error": "503", "failing_since": "2030-01-07T12:00:30+00:00"}]}');
 select advance_clock('24 hours'), add_todos('a'), send_hook_calls('503'), advance_clock('1 minute'), add_todos('b');
-select expect_json('a day of failures does', ask('ada', 'list_notify_hooks'),
+select expect_json('a day of failures does', api('ada', 'list_notify_hooks'),
     '{"hooks": [{"status": "disabled", "calls_pending": 2}]}');
 select advance_clock('58 minutes');
 select is(send_hook_calls(), '', 'it is then not called');
@@ -39,10 +39,10 @@ select add_todos('c d e f'), add_todos('urgent', 'reviews');
 select expect('a long queue delays no other; the old secret has expired',
     $$ select body->>'summary', encrypted_secrets = '{new}' from take_hook_calls(2) order by 1 $$,
     'c, true; urgent, true');
-select ask('ada', 'delete_notify_hook', p_id => :'hook');
+select api('ada', 'delete_notify_hook', p_id => :'hook');
 select is(send_hook_calls(), '', 'a deleted hook is not called');
 
-select expect_error(url, ask('ada', 'create_notify_hook', jsonb_build_object('endpoint', 'agent', 'url', url)),
+select expect_error(url, api('ada', 'create_notify_hook', jsonb_build_object('endpoint', 'agent', 'url', url)),
                     'invalid_argument: url')
 from unnest(array['file:///etc', 'https://u:p@example.com', E'https://example.com/\n', 'example.com']) url;
 \set arguments '{"endpoint": "agent", "url": "https://example.com/?token=hidden"}'

@@ -8,16 +8,16 @@ select claim('agent', id_of('a'), 'w'), advance_clock('25 seconds');
 select send_hook_calls('503'), advance_clock('5 seconds') from generate_series(1, 3);
 select advance_clock('25 seconds');
 select is(send_hook_calls(), 'missed b; missed review', 'it is called for each queue until it responds');
-select expect_json('then it is no longer failing', ask('ada', 'list_notify_hooks'),
+select expect_json('then it is no longer failing', api('ada', 'list_notify_hooks'),
     '{"hooks": [{"status": "ok", "last_error": null, "calls_pending": 0}]}');
 select advance_clock('2 hours');
 select is(send_hook_calls(), '', 'and the calls stop');
 
 select add_todos('d'), send_hook_calls('503'), advance_clock('24 hours'), send_hook_calls('503');
-select is(ask('ada', 'test_notify_hook', p_id => :'hook'), ask('ada', 'test_notify_hook', p_id => :'hook'),
+select is(api('ada', 'test_notify_hook', p_id => :'hook'), api('ada', 'test_notify_hook', p_id => :'hook'),
     'only one test call is pending at a time');
 select is(send_hook_calls('404'), 'test ', 'it is sent although the hook is disabled');
-select expect_json('it has one try', ask('ada', 'list_hook_calls', '{"limit": 1}', :'hook'),
+select expect_json('it has one try', api('ada', 'list_hook_calls', '{"limit": 1}', :'hook'),
     '{"calls": [{"reason": "test", "outcome": "failed", "tries": 1, "error": "404"}]}');
-select ask('ada', 'test_notify_hook', p_id => :'hook'), send_hook_calls(), advance_clock('5 seconds');
+select api('ada', 'test_notify_hook', p_id => :'hook'), send_hook_calls(), advance_clock('5 seconds');
 select is(send_hook_calls(), 'created d', 'a successful test enables the hook');

@@ -7,7 +7,7 @@ as $$ select send_hook_calls(), advance_clock(p_delay), sweep_stalled(); select 
 
 select add_notify_hook('agent', '{inbox}'), add_todos('review', 'reviews');
 select receive_delivery(token, '{}', '{}') from add_webhook('open');
-select ask('ada', 'update_webhook', '{"quarantine": true}', webhook), receive_delivery(token, '{}', '{}')
+select api('ada', 'update_webhook', '{"quarantine": true}', webhook), receive_delivery(token, '{}', '{}')
 from add_webhook('github');
 select advance_clock('1 day');
 select is(sweep_stalled(), 0, 'no nudge for an open webhook, for quarantine, or for a queue without a hook');

@@ -40,9 +40,9 @@ select expect_json('a body that cannot be a payload is kept as an event: ' || le
 from unnest(array['', 'text', 'null', '{"a":"\u0000"}', '"\ud800"', '1e131000', '1e999999', '{"action": 1e131000}',
     repeat('[', 10000) || repeat(']', 10000), repeat('[', 500000), '"' || repeat('x', 300000) || '"']) body,
     deliver(:'token', convert_to(body, 'UTF8'), '{"content-type": "text/plain"}') t;
-select expect_json('an agent reads the body', ask('agent', 'read_event', '{"offset": 1}', event_id),
+select expect_json('an agent reads the body', api('agent', 'read_event', '{"offset": 1}', event_id),
     '{"text": "ext", "encoding": "utf-8", "next_offset": null}') from deliver(:'token', 'text');
-select expect_json('binary data is encoded', ask('agent', 'read_event', p_id => event_id),
+select expect_json('binary data is encoded', api('agent', 'read_event', p_id => event_id),
     '{"text": "AP8=", "encoding": "base64"}') from deliver(:'token', '\x00ff');
 
 -- Repeated deliveries and replay
@@ -53,21 +53,21 @@ select expect('a repeat creates nothing while the todo is live', 'execute again'
 execute finish;
 select expect('by default it creates a todo after that', 'execute again', '1');
 execute finish;
-select ask('ada', 'update_webhook', '{"dedupe_hours": 2}', :'webhook'), advance_clock('119 minutes');
+select api('ada', 'update_webhook', '{"dedupe_hours": 2}', :'webhook'), advance_clock('119 minutes');
 select expect('but not within dedupe_hours', 'execute again', '0');
 select receive_delivery(token, '{}', '{"x-github-delivery": "1"}') from add_webhook('github');  -- does not count
 execute finish;
 select advance_clock('2 minutes');
 select event_id as event from deliver(:'token', '[2]', '{"x-github-delivery": "1"}') \gset
-select is(ask('ada', 'list_events', '{"limit": 1}') #>> '{events,-1,id}', :'event', 'the newest event is listed first');
-select is(ask('ada', 'replay_event', p_id => :'event')->'created', 'false', 'replay does not duplicate a live todo');
+select is(api('ada', 'list_events', '{"limit": 1}') #>> '{events,-1,id}', :'event', 'the newest event is listed first');
+select is(api('ada', 'replay_event', p_id => :'event')->'created', 'false', 'replay does not duplicate a live todo');
 execute finish;
-select ask('ada', 'replay_event', p_id => :'event');
+select api('ada', 'replay_event', p_id => :'event');
 select expect('replay creates it again', $$ select payload, trust_mode from claim_next('agent', 'w') $$, '[2], signed');
 
 -- Refused deliveries
 select refuse_delivery(:'token', 'oldest'), advance_clock('1 second'), refuse_delivery('unknown', 'ignored');
-select is(ask('ada', 'list_refused_deliveries') #>> '{refused_deliveries,0,reason}', 'oldest', 'the reason is kept');
+select is(api('ada', 'list_refused_deliveries') #>> '{refused_deliveries,0,reason}', 'oldest', 'the reason is kept');
 select count(refuse_delivery(:'token', 'newer')) from generate_series(1, 1000);
 select expect('only the newest 1,000 are kept',
     'select reason, count(*) from switchboard_private.refused_deliveries group by 1', 'newer, 1000');

@@ -23,7 +23,8 @@ COLUMNS = {
     "endpoints": "slug queues active connected expires_at last_seen_at id",
     "events": "id received_at event_type endpoint queue source_type bytes todo_id",
     "hooks": "id status url calls_pending endpoint failing_since queues",
-    "queues": "endpoint queue pending claimed retrying dead_letters budget_status scheduled oldest_pending_at "
+    "questions": "id question choices endpoint queue title asked_at",
+    "queues": "endpoint queue pending claimed retrying dead_letters budget_status scheduled blocked oldest_pending_at "
     "status used remaining in_flight max_in_flight next_eligible_at window_resets_at pause_reason",
     "refused_deliveries": "received_at reason webhook_id endpoint id",
     "todos": "id state title payload result queue endpoint attempt created_at owner next_retry_at available_at",

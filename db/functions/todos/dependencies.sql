@@ -1,0 +1,85 @@
+-- A todo that is created with "after" is blocked until those todos are done.
+--
+-- Each of them lists it in "dependents", so complete sees in its own row whether anything waits for it. The lock on
+-- that row also decides a race between complete and create_todo. A todo can only name todos that already exist, so
+-- there are no cycles.
+
+-- p_stored_id differs from p_new_id if a live todo had the same idempotency key. That todo stays as it is.
+create or replace function switchboard_private.add_dependencies(
+    p_endpoint endpoints, p_new_id uuid, p_stored_id uuid, p_after uuid[])
+returns void
+language plpgsql
+as $$
+declare
+    v_rows tid[];
+begin
+    if cardinality(p_after) > 1000 then
+        perform raise_invalid('after', 'must have at most 1,000 ids');
+    elsif p_stored_id = any (p_after) then
+        perform raise_invalid('after', 'must not contain the todo itself; use another idempotency_key');
+    elsif p_stored_id <> p_new_id then
+        return;
+    end if;
+
+    v_rows := array(
+        select t.ctid from todos t
+        where t.id = any (p_after)
+          and (select e.human_id from endpoints e where e.id = t.endpoint_id) = p_endpoint.human_id
+        order by t.id for no key update);
+    if cardinality(v_rows) < cardinality(p_after) then
+        perform raise_error('not_found', 'a todo in after was not found; check the ids', '{"field": "after"}');
+    elsif exists (select from todos t
+                  where t.ctid = any (v_rows) and t.status <> 'done' and cardinality(t.dependents) >= 1000) then
+        perform raise_error('limit_exceeded', 'at most 1,000 todos can wait for one todo; create the others later');
+    end if;
+    update todos t set dependents = t.dependents || p_new_id where t.ctid = any (v_rows) and t.status <> 'done';
+    perform unblock_todos(array[p_new_id],
+                          array(select t.id from todos t where t.ctid = any (v_rows) and t.status = 'done'));
+end $$;
+
+
+-- Removes p_done from what blocks these todos. Those that have nothing left become pending or scheduled.
+create or replace function switchboard_private.unblock_todos(p_ids uuid[], p_done uuid[]) returns void
+language plpgsql
+as $$
+declare
+    v_now  timestamptz := switchboard_private.now();
+    v_rows tid[]       := array(select t.ctid from todos t where t.id = any (p_ids) order by t.id for no key update);
+    v_todo record;
+begin
+    for v_todo in
+        update todos t
+        set blocked_by = (select array_agg(b) from unnest(t.blocked_by) b where b <> all (p_done))
+        where t.ctid = any (v_rows)
+        returning t.ctid as row_id, t.endpoint_id, t.due_at, t.status = 'blocked' and t.blocked_by is null as is_free
+    loop
+        continue when not v_todo.is_free;
+        if v_todo.due_at > v_now then
+            update todos t set status = 'scheduled' where t.ctid = v_todo.row_id;
+        else
+            perform make_pending(e, array[v_todo.row_id], p_reason => 'unblocked')
+            from endpoints e where e.id = v_todo.endpoint_id;
+        end if;
+    end loop;
+end $$;
+
+
+-- The first 50 ids of "after", and up to 20 todos that still block this one, those that need a person first.
+create or replace function switchboard_private.dependencies_json(p_id uuid) returns jsonb
+language plpgsql stable
+as $$
+begin
+    return coalesce((
+        select jsonb_strip_nulls(jsonb_build_object(
+            'after', t.after[:50], 'after_truncated', nullif(cardinality(t.after) > 50, false),
+            'blocked_by', (select jsonb_agg(b) from (
+                select * from blocking_todos(t.blocked_by)
+                order by status in ('dead_letter', 'deleted') desc, id limit 20) b)))
+        from todos t where t.id = p_id and t.after is not null), '{}');
+end $$;
+
+
+-- "deleted" is a dead letter that was removed at the end of its retention.
+create or replace function switchboard_private.blocking_todos(p_ids uuid[]) returns table (id uuid, status text)
+language sql stable
+as $$ select b, coalesce((select t.status::text from todos t where t.id = b), 'deleted') from unnest(p_ids) b $$;
