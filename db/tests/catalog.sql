@@ -93,7 +93,7 @@ select set_eq($$ select name from tools where tool @> '{"annotations": {"readOnl
 select set_eq($$ select name collate "default" from operations where access = 'by_name' $$, '{retry, create_todo,
     set_admission_policy, clear_admission_policy, create_webhook, list_webhooks, rotate_webhook, delete_webhook,
     add_webhook_route, list_webhook_routes, remove_webhook_route, create_notify_hook, list_notify_hooks,
-    rotate_notify_hook, delete_notify_hook, pause_queue}'::text[], 'what can be granted by name');
+    rotate_notify_hook, delete_notify_hook, pause_queue, move_todo}'::text[], 'what can be granted by name');
 select update_endpoint('agent', p_operations => array_agg(name)) from operations where access in ('default', 'by_name');
 select is_empty($$ select name from tools
     where tool @? '$.**.properties.* ? (!exists(@."type") || (@."type" == "array" && !exists(@.items."type")))'

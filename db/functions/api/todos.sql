@@ -219,3 +219,26 @@ begin
     perform make_dead_letters(array[v_row], 'discarded'), write_audit(p_request, p_request.id::text);
     return todo_answer(read_todo((p_request.endpoint).id, null, p_request.id));
 end $$;
+
+
+create or replace function switchboard_private.op_move_todo(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_endpoint endpoints        := p_request.endpoint;
+    v_queue    text             := p_request.arguments->>'queue';
+    v_old      switchboard.todo := read_todo(v_endpoint.id, visible_queues(p_request), p_request.id);
+    v_moved    record;
+begin
+    perform check_active(v_endpoint), check_queue(v_endpoint, v_queue);
+    update todos t set queue = v_queue where t.id = v_old.id and t.status not in ('claimed', 'done')
+    returning t.ctid as row_id, t.status into v_moved;
+    if not found then
+        perform raise_error('conflict', 'only a pending or failed todo can be moved');
+    elsif v_moved.status = 'pending' then
+        perform make_pending(v_endpoint, array[v_moved.row_id]);  -- gives it a position there, and notifies
+    end if;
+    perform write_audit(p_request, v_old.id::text, jsonb_build_object('queue', v_old.queue),
+                        jsonb_build_object('queue', v_queue));
+    return todo_answer(read_todo(v_endpoint.id, null, v_old.id));
+end $$;

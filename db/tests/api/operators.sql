@@ -37,3 +37,8 @@ select api('ada', 'update_endpoint',
 select expect_error('an agent limited to github asks for ' || sender,
     api('agent', 'create_webhook', jsonb_build_object('queue', 'inbox', 'source_type', sender)), error)
 from (values ('github', ''), ('generic', 'forbidden')) cases (sender, error);
+
+select advance_clock('1 hour'), refresh_scan_hints(), api('ada', 'move_todo', '{"queue": "reviews"}', id_of('100%'));
+select expect('a moved todo is in its new queue', $$ select title from claim_next('agent', 'w', '{reviews}') $$,
+    '100%');
+select expect_error('a claimed todo stays', api('ada', 'move_todo', '{"queue": "inbox"}', id_of('100%')), 'conflict');
