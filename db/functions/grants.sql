@@ -30,7 +30,7 @@ to switchboard_worker, switchboard_app;
 
 grant execute on function
     reap_expired, requeue_due_retries, sweep_stalled, reopen_admission, retire_endpoints, aggregate_statistics, prune,
-    refresh_scan_hints, late_jobs
+    refresh_scan_hints, due_jobs
 to switchboard_cron, switchboard_app;
 
 grant execute on function

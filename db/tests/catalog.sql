@@ -46,7 +46,7 @@ create temp table allowed (roles, names) as values
     ('{admin,app,worker}', '{create_todo, create_todos, claim_next, claim, heartbeat, complete, complete_batch,
         complete_and_claim_next, fail, release, ask, retry, retry_failed, admit_claim}'),
     ('{admin,app,cron}', '{reap_expired, requeue_due_retries, sweep_stalled, reopen_admission, retire_endpoints,
-        aggregate_statistics, prune, refresh_scan_hints, late_jobs}'),
+        aggregate_statistics, prune, refresh_scan_hints, due_jobs}'),
     ('{admin,app}', '{authenticate, list_tools, call, find_webhook, receive_delivery, refuse_delivery, take_doorbell,
         close_doorbell, take_hook_calls, finish_hook_call, answer, sign_in, sign_out}'),
     ('{admin}', '{run, create_human, vend_endpoint, update_endpoint, rotate_credential, revoke_endpoint, bind_login,

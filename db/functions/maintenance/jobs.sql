@@ -66,7 +66,7 @@ comment on function switchboard.refresh_scan_hints is
 committed late. Returns the number of endpoints.';
 
 
-create or replace function switchboard.late_jobs() returns setof text
+create or replace function switchboard.due_jobs() returns setof text
 language sql security definer
 set search_path = switchboard_private, pg_temp
 as $$
@@ -76,7 +76,7 @@ as $$
     order by j.name
 $$;
 
-comment on function switchboard.late_jobs is
+comment on function switchboard.due_jobs is
 'Returns the names of the maintenance functions that have not run in the last 30 seconds or that have work left.';
 
 

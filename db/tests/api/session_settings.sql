@@ -32,5 +32,5 @@ select expect('ids keep their order', $$ select title from list_todos('agent', '
 select id, lease_token from claim_next('agent', 'w') \gset
 select is((fail('agent', :'id', 'w', null, :'lease_token')).next_retry_at, clock() + '30 seconds', 'fail, call ' || n)
 from generate_series(1, 2) n;
-select lives_ok(format('select %I()', job), job) from late_jobs() job;
+select lives_ok(format('select %I()', job), job) from due_jobs() job;
 select is(current_setting('TimeZone'), 'Asia/Kathmandu', 'the session keeps its settings');

@@ -3,12 +3,12 @@ call set_up();
 select '{reap_expired,requeue_due_retries,sweep_stalled,reopen_admission,retire_endpoints,
          aggregate_statistics,prune}' as jobs \gset
 
-select set_eq('select late_jobs()', :'jobs'::text[] || '{refresh_scan_hints}', 'a job that has never run is late');
-select lives_ok(format('select %I()', job), job || ' runs without work') from late_jobs() job;
+select set_eq('select due_jobs()', :'jobs'::text[] || '{refresh_scan_hints}', 'a job that has never run is late');
+select lives_ok(format('select %I()', job), job || ' runs without work') from due_jobs() job;
 select advance_clock('29 seconds');
-select is_empty('select late_jobs()', 'no job is late within 30 seconds');
+select is_empty('select due_jobs()', 'no job is late within 30 seconds');
 select advance_clock('2 seconds'), prune();
-select expect('each job has its own time', $$ select count(*), bool_or(j = 'prune') from late_jobs() j $$, '7, false');
+select expect('each job has its own time', $$ select count(*), bool_or(j = 'prune') from due_jobs() j $$, '7, false');
 
 select add_notify_hook(), add_todos('a b');
 select claim_next('agent', 'w', p_limit => 2);
@@ -24,6 +24,6 @@ select expect('scan hints hide nothing', $$ select count(*) from claim_next('age
 select advance_clock('1 minute'), advance_hints(), refresh_scan_hints(), release('agent', id_of('a'), 'w');
 select expect('not even a todo that comes back', $$ select title from claim_next('agent', 'w') $$, 'a');
 select prune(), advance_clock('-1 hour'), add_todos('e');
-select ok('prune' in (select late_jobs()), 'jobs go on after the clock was put back');
+select ok('prune' in (select due_jobs()), 'jobs go on after the clock was put back');
 select refresh_scan_hints();
 select expect('and so do claims', $$ select title from claim_next('agent', 'w') $$, 'e');

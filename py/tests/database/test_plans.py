@@ -278,6 +278,6 @@ def test_a_slow_job_stops_early_and_is_continued(db: Session) -> None:
         create trigger delay after update on switchboard_private.todos execute function tests.delay()""")
     assert db.value("select retire_endpoints()") == 1000
     db.execute("drop function tests.delay cascade")
-    while "retire_endpoints" in db.column("select late_jobs()"):
+    while "retire_endpoints" in db.column("select due_jobs()"):
         db.execute("select retire_endpoints()")
     assert db.value("select sum(dead_letters) from queues") == 3000

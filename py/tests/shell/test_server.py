@@ -95,7 +95,7 @@ def test_maintenance_ends_expired_leases_while_all_other_jobs_hang(admin, start_
     admin.column("select switchboard.claim_next('agent', 'worker')")
     admin.connection.execute("""create or replace function switchboard_private.now() returns timestamptz
                                 language sql as $$ select clock_timestamp() + interval '1 hour' $$""")
-    others = set(admin.column("select switchboard.late_jobs()")) - {"reap_expired"}
+    others = set(admin.column("select switchboard.due_jobs()")) - {"reap_expired"}
     for job in others:
         admin.replace_function(job, "perform pg_sleep(60)")
     start_server()
