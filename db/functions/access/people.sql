@@ -67,7 +67,7 @@ declare
     v_name   text   := coalesce(p_request.arguments->>'human', v_caller.human_id::text);
 begin
     if v_name is null then
-        perform raise_invalid('human', 'is required');
+        perform raise_invalid('human', 'is required: name the person that this is for');
     elsif v_caller.role = 'operator' and v_name not in (v_caller.name, v_caller.human_id::text) then
         perform raise_not_found('person');
     end if;

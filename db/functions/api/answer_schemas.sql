@@ -68,7 +68,7 @@ with answers (names, fields) as (values
     -- Todos
     ('claim', 'todo Todo, admission AdmissionUsage?'),
     ('complete', 'todo Todo, next NextClaim?'),
-    ('heartbeat fail release ask answer retry discard release_quarantined', 'todo Todo'),
+    ('heartbeat fail release ask answer retry discard move_todo release_quarantined', 'todo Todo'),
     ('create_todo replay_event', 'todo Todo, created boolean'),
     ('list_todos', 'todos Todo[], next_before uuid?'),
     ('get_todo', 'todo Todo?, text string?, length integer?, next_offset integer?'),

@@ -37,7 +37,7 @@ begin
 end $$;
 
 
--- Only agents get a cut payload or result.
+-- One todo for the caller. Operators get its whole payload and result.
 create or replace function switchboard_private.todo_for(
     p_request request, p_todo switchboard.todo, p_bytes integer default 30000)
 returns jsonb

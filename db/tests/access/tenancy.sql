@@ -9,6 +9,7 @@ select * from add_webhook('github') \gset
 select receive_delivery(:'token', '{}', '{}'), refuse_delivery(:'token', 'bad_signature'), add_todos('a'),
        set_admission_policy('agent', 'inbox', '{"max_in_flight": 9}'), create_endpoint('second'),
        api('ada', 'add_webhook_route', '{"target": "second"}', :'webhook');
+select ask('agent', (claim('agent', id, 'w')).id, 'w', 'Why?') from create_todo('agent', 'inbox', 'question');
 select lease_token, endpoint_id from claim('agent', id_of('a'), 'other') \gset
 select advance_clock('3 minutes'), aggregate_statistics();  -- a stalled queue, and totals
 select sign_in(credential) from callers where name = 'ada';
