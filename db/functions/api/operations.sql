@@ -6,7 +6,8 @@
 --          of the operator's if it is left out. todo, webhook, hook, event: the endpoint that owns the argument "id".
 -- route    the HTTP method, and the path below /api/v1.
 --
--- Agents do not get the arguments "endpoint", "force" and "search". Operators do not have to pass "lease_token".
+-- Agents do not get the arguments "endpoint", "force", "search" and "status".
+-- Operators do not have to pass "lease_token".
 -- The server completes two keys of an answer: it fills in "signing_secret", and turns "path" into "url".
 
 delete from operations;
@@ -43,7 +44,7 @@ with register (name, access, target, route, command, required, optional, descrip
      '{id, answer}', '{question_number}',
      'Answer the open question of a todo, so that it can be claimed again.'),
     ('list_todos', 'default', 'endpoints', 'GET /todos', 'todo list',
-     '{}', '{endpoint, queue, state, search, limit, before, include_payload}',
+     '{}', '{endpoint, queue, state, status, search, limit, before, include_payload}',
      'List todos, newest first, without claiming them. If there are more, pass next_before as before.'),
     ('get_todo', 'default', 'todo', 'GET /todos/{id}', 'todo show',
      '{id}', '{field, offset}',
@@ -315,6 +316,9 @@ with register (name, access, target, route, command, required, optional, descrip
      '{"enum": ["github", "gitea", "stripe", "slack", "standard", "cairn", "generic", "open"]}', 'github',
      'The sender.'),
     ('state', 'string', '{"enum": ["pending", "claimed", "done", "failed"]}', 'failed', 'Only todos in this state.'),
+    ('status', 'string',
+     '{"enum": ["pending", "scheduled", "blocked", "claimed", "retrying", "dead_letter", "done"]}', 'dead_letter',
+     'Only todos with this status, which is more precise than the state.'),
     ('subject', 'string', '{}', 'github', 'A queue, or the id of a todo, webhook, event or hook.'),
     ('target', 'string', '{}', 'reviewer', 'The slug or id of another endpoint of the same person.'),
     ('title', 'string', '{}', 'Review pull request 42', 'Cut to 500 characters.'),
@@ -344,7 +348,7 @@ select r.name, r.access, r.target, split_part(r.route, ' ', 1), '/api/v1' || spl
        jsonb_build_object('type', 'object', 'properties', p.for_people, 'examples', array[p.example],
                           'required', array_remove(r.required::text[], 'lease_token')),
        case when r.access in ('default', 'by_name') then
-           jsonb_build_object('type', 'object', 'properties', p.for_agents - '{endpoint,force,search}'::text[],
+           jsonb_build_object('type', 'object', 'properties', p.for_agents - '{endpoint,force,search,status}'::text[],
                               'required', array_remove(r.required::text[], 'endpoint')) end
 from register r, lateral (
     -- An argument that is missing from the list above gives a null key, which fails the migration.

@@ -140,6 +140,7 @@ as $$
 declare
     v_queue  text   := p_request.arguments->>'queue';
     v_queues text[] := case when v_queue is null then visible_queues(p_request) else array[v_queue] end;
+    v_statuses todo_status[] := matching_statuses(p_request.arguments->>'state', p_request.arguments->>'status');
     v_page   jsonb  := '[]';
     v_item   jsonb;
     v_todo   switchboard.todo;
@@ -149,11 +150,11 @@ begin
     end if;
     for v_todo in
         select t.* from unnest(p_request.endpoint_ids) e,
-            read_todos(e, v_queues, p_request.arguments->>'state', page_size(p_request) + 1, page_start(p_request)) t
+            read_todos(e, v_queues, v_statuses, page_size(p_request) + 1, page_start(p_request)) t
         where not p_request.arguments ? 'search'
         union all
         select t.* from unnest(p_request.endpoint_ids) e, search_todos(e, p_request.arguments->>'search', v_queue,
-            p_request.arguments->>'state', page_size(p_request) + 1, page_start(p_request)) t
+            v_statuses, page_size(p_request) + 1, page_start(p_request)) t
         where p_request.arguments ? 'search'
         order by id desc
     loop

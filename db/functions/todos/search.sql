@@ -2,7 +2,7 @@
 -- endpoint's live todos and its newest ended ones. A whole id finds a todo of any age.
 
 create or replace function switchboard_private.search_todos(
-    p_endpoint_id uuid, p_search text, p_queue text, p_state text, p_limit integer, p_before uuid)
+    p_endpoint_id uuid, p_search text, p_queue text, p_statuses todo_status[], p_limit integer, p_before uuid)
 returns setof switchboard.todo
 language plpgsql
 as $$
@@ -25,6 +25,6 @@ begin
                or concat_ws(' ', c.title, c.owner, case when c.status <> 'done' then c.result end)
                   collate "default" ilike all (v_words)))
       and t.endpoint_id = p_endpoint_id and t.id < p_before
-      and (p_queue is null or t.queue = p_queue) and (p_state is null or (as_todo(t)).state = p_state)
+      and (p_queue is null or t.queue = p_queue) and t.status = any (p_statuses)
     order by t.id desc limit p_limit;
 end $$;

@@ -33,7 +33,7 @@ async def queue(visit: Visit, slug: str, name: str) -> Json:
 
 
 async def todos(visit: Visit) -> Json:
-    return await visit.call_with_query("list_todos", "search", "endpoint", "queue", "state", "before")
+    return await visit.call_with_query("list_todos", "search", "endpoint", "queue", "state", "status", "before")
 
 
 async def todo(visit: Visit, id: str) -> Json:
