@@ -82,8 +82,10 @@ def create_todo(operator, queue, operation_name):
     operator.run("fail", **todo, result={"error": "timeout"})
     if operation_name != "retry":
         operator.run("retry", **todo)
-    if operation_name in ("heartbeat", "complete", "fail", "release"):
+    if operation_name in ("heartbeat", "complete", "fail", "release", "ask", "answer", "list_questions"):
         todo["lease_token"] = operator.run("claim", **todo)["todo"]["lease_token"]
+    if operation_name in ("answer", "list_questions"):
+        operator.run("ask", **todo, question="Merge?", choices=["Yes", "No"])
     return todo
 
 

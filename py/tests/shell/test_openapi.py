@@ -16,6 +16,8 @@ pytestmark = pytest.mark.slow
 VALUES = {
     "slug": "new",
     "title": "A todo",
+    "question": "Merge?",
+    "answer": "Yes",
     "source_type": "github",
     "max_in_flight": 0,
     "claim_next": True,
