@@ -38,4 +38,4 @@ select is_empty($$
 select expect(tz || ' is not a zone', format($$ select admission_window('day', %L, '00:00', null, now()) $$, tz),
               'invalid_argument: tz')
 from unnest('{FOO5,UTC+3,+02:00,5,PST,localtime,../UTC}'::text[]) tz;
-select is(current_setting('TimeZone'), 'UTC', 'the caller keeps its time zone');
+select is(setting, reset_val, 'the caller keeps its time zone') from pg_settings where name = 'TimeZone';

@@ -123,8 +123,10 @@ def check_listen(connection: Connection, settings: Settings) -> Finding:
     with listener:
         listener.execute("listen switchboard_doctor")
         connection.execute("notify switchboard_doctor")
-        if list(listener.notifies(timeout=2, stop_after=1)):
-            return Finding("listen")
+        received = list(listener.notifies(timeout=2, stop_after=1))
+        listener.execute("unlisten switchboard_doctor")  # a pooler keeps the session
+    if received:
+        return Finding("listen")
     return Finding("listen", "warning", "Notifications do not arrive, so waiting agents get todos late.", advice)
 
 

@@ -44,6 +44,8 @@ Switchboard is running.
    PGPASSWORD={database.password} {shlex.quote(str(psql))} \\
      -h 127.0.0.1 -p {database.port} -U postgres -v SHOW_CONTEXT=never switchboard
 
+   For a program: export DATABASE_URL={shlex.quote(details.database_url)}
+
 The data is in {details.folder}. Press Ctrl-C to stop.
 """
 

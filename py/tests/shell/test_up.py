@@ -17,6 +17,7 @@ import httpx2
 import psycopg
 import pytest
 
+from servers import ROOT
 from shell.board.support import Visitor
 from shell.support import Admin, Agent, Sender, environment, lease, wait_until
 
@@ -37,7 +38,7 @@ def data_dir(tmp_path):
 @pytest.fixture
 def up(data_dir):
     def start(*options):
-        variables = environment(data_dir=data_dir, port=0)
+        variables = environment(data_dir=data_dir, port=0, hook_allowed_networks="127.0.0.1")
         process = subprocess.Popen([*SWITCHBOARD, "up", *options], env=variables, stdout=subprocess.PIPE, text=True)
         cleanup.enter_context(process)
         cleanup.callback(process.terminate)
@@ -75,6 +76,24 @@ def test_what_is_printed_works_at_every_start(up, data_dir):
         assert process.wait(30) == 0
         assert not (data_dir / "postgres/data/postmaster.pid").exists()
     assert len(credentials) == 1
+
+
+def test_the_readme_leads_to_a_sql_worker_and_a_called_hook(up, data_dir, tmp_path):
+    welcome = "".join(takewhile(lambda line: "Ctrl-C" not in line, up().stdout))
+    with socket.create_server(("127.0.0.1", 0)) as unused:
+        port = str(unused.getsockname()[1])
+    pages = (ROOT / "README.md").read_text().replace("9000", port) + (ROOT / "docs/agents.md").read_text()
+    steps = [re.search("export DATABASE_URL.*", welcome)[0], *re.findall(r"```sh\n(.*?)```", pages, re.DOTALL)]
+    command = ["bash", "-ec", "\n".join(["trap 'kill %%' EXIT", *steps, "read"])]
+    variables, log = environment(data_dir=data_dir) | {"PORT": port}, tmp_path / "output"
+    with (
+        log.open("w") as file,
+        subprocess.Popen(command, cwd=ROOT, env=variables, stdin=subprocess.PIPE, stdout=file) as shell,
+    ):
+        wait_until(lambda: re.search('"summary": ?"Try a hook"', log.read_text()), 60)
+        shell.communicate(b"\n")
+    assert shell.returncode == 0
+    assert "Working on Review pull request 42" in log.read_text()
 
 
 def test_other_users_and_a_second_start_are_kept_out(up, data_dir):
