@@ -29,7 +29,7 @@ def test_a_token_leads_to_the_requested_page_and_signing_out_ends_the_session(ad
         assert visitor.press(f"/sign-in?next={elsewhere}", "Sign in", secret=token).url == f"{base_url}/"
     assert len(run(admin, "list_sessions", human=OPERATOR)["sessions"]) == 1
     cookies = dict(visitor.cookies)
-    visitor.press("/", "Sign out")
+    visitor.press("/sessions", "Sign out")
     visitor.cookies = cookies
     assert not visitor.is_signed_in()
 
@@ -37,7 +37,8 @@ def test_a_token_leads_to_the_requested_page_and_signing_out_ends_the_session(ad
 def test_two_servers_on_one_host_keep_their_own_sessions(visitor, admin, start_server):
     second = Visitor(start_server())
     second.cookies = visitor.cookies.jar
-    second.press(second.press(link_path(admin), "Sign in"), "Sign out")
+    second.press(link_path(admin), "Sign in")
+    second.press("/sessions", "Sign out")
     assert visitor.is_signed_in()
 
 
