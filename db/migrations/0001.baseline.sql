@@ -283,6 +283,13 @@ create table webhooks (
     previous_secret  bytea,
     previous_until   timestamptz,                         -- the previous token or secret works until then
     created_at       timestamptz not null,
+    -- See webhooks/ignoring.sql.
+    ignore_actors     text[] not null default '{}',
+    ignore_events     text[] not null default '{}',
+    ignore_fields     text[] not null default '{}',
+    ignored           bigint not null default 0,
+    last_ignored_at   timestamptz,
+    last_ignored_rule text,
     primary key (endpoint_id, id)
 );
 
@@ -300,6 +307,7 @@ create table events (
     headers     jsonb not null,
     body        bytea not null,
     form_json   text,                                     -- the JSON inside a form-encoded body
+    actor       text,                                     -- the account that caused the event
     primary key (endpoint_id, id)
 );
 create index events_delivery on events (webhook_id, delivery_id, received_at);
@@ -365,6 +373,19 @@ create table queue_totals (
     last_at     timestamptz not null,
     position    bigint generated always as identity,      -- the first queues get their own label in the metrics
     primary key (endpoint_id, queue, counter)
+);
+
+-- See monitoring/loops.sql. The last four columns are null if no loop was found.
+create table loop_checks (
+    endpoint_id  uuid not null,
+    queue        text collate "C" not null,
+    checked_at   timestamptz not null,
+    completed    bigint not null,                         -- the queue's total at that time
+    webhook_id   uuid,
+    actor        text,
+    count        integer,
+    report_until timestamptz,
+    primary key (endpoint_id, queue)
 );
 
 

@@ -37,12 +37,13 @@ with answers (names, fields) as (values
     ('PolicyWindow', 'period string, tz string, start string, weekday string?'),
     ('WindowUsage', 'window_start time, used integer'),
     ('Webhook', 'id uuid, endpoint_id uuid, queue string, source_type string, trust_mode string, quarantine boolean,
-        dedupe_hours integer, created_at time, endpoint string'),
+        dedupe_hours integer, created_at time, endpoint string, ignore_actors string[], ignore_events string[],
+        ignore_fields string[], ignored integer, last_ignored_at time?, last_ignored_rule string?'),
     ('Route', 'endpoint string, endpoint_id uuid, active boolean'),
     ('Event', 'id uuid, endpoint_id uuid, webhook_id uuid, todo_id uuid, queue string, source_type string,
         delivery_id string, event_type string?, received_at time, bytes integer, headers any?,
         headers_truncated boolean?, endpoint string, trust_mode string, title string?, todo_state string?,
-        in_quarantine boolean?'),
+        in_quarantine boolean?, actor string?'),
     ('RefusedDelivery', 'id uuid, endpoint string, endpoint_id uuid, webhook_id uuid, received_at time, reason string'),
     ('NotifyHook', 'id uuid, endpoint_id uuid, url string, queues string[]?, types string[], failing_since time?,
         status string, last_error string?, calls_pending integer, created_at time'),
@@ -60,6 +61,7 @@ with answers (names, fields) as (values
     ('Job', 'name string, last_run_at time?, late boolean'),
     ('StalledQueue', 'endpoint string, queue string, todo_id uuid, waiting_since time, nudges integer,
         last_nudged_at time?'),
+    ('SelfFeedingQueue', 'endpoint string, queue string, webhook_id uuid?, actor string?, count integer'),
     ('Total', 'endpoint string, queue string, counter string, total integer, last_at time'),
     ('Error', 'code string, message string, field string?, state string?, queue string?, reason string?,
         next_eligible_at time?, exact boolean?, pause_reason string?'),
@@ -99,7 +101,7 @@ with answers (names, fields) as (values
     ('delete_webhook delete_notify_hook', 'deleted boolean'),
 
     -- Monitoring
-    ('get_health', 'jobs Job[], stalled_queues StalledQueue[]'),
+    ('get_health', 'jobs Job[], stalled_queues StalledQueue[], self_feeding_queues SelfFeedingQueue[]'),
     ('list_totals', 'totals Total[]'),
 
     -- Endpoints and people

@@ -96,7 +96,7 @@ with register (name, access, target, route, command, required, optional, descrip
 
     -- Incoming webhooks
     ('create_webhook', 'by_name', 'endpoint', 'POST /webhooks', 'webhook create',
-     '{endpoint, queue, source_type}', '{signing_secret, dedupe_hours}',
+     '{endpoint, queue, source_type}', '{signing_secret, dedupe_hours, ignore_actors, ignore_events, ignore_fields}',
      'Create a URL that turns deliveries into todos. The URL and the signing secret are shown only once.'),
     ('list_webhooks', 'by_name', 'endpoints', 'GET /webhooks', 'webhook list',
      '{}', '{endpoint}',
@@ -105,7 +105,7 @@ with register (name, access, target, route, command, required, optional, descrip
      '{id}', '{}',
      'Show an incoming webhook and its routes.'),
     ('update_webhook', 'operator', 'webhook', 'PATCH /webhooks/{id}', 'webhook update',
-     '{id}', '{quarantine, dedupe_hours}',
+     '{id}', '{quarantine, dedupe_hours, ignore_actors, ignore_events, ignore_fields}',
      'Change the settings of an incoming webhook.'),
     ('rotate_webhook', 'by_name', 'webhook', 'POST /webhooks/{id}/rotate', 'webhook rotate',
      '{id}', '{signing_secret}',
@@ -161,7 +161,7 @@ with register (name, access, target, route, command, required, optional, descrip
     -- Monitoring
     ('get_health', 'operator', 'endpoints', 'GET /health', 'health',
      '{}', '{endpoint}',
-     'Show when each maintenance job last ran, and which queues are stalled.'),
+     'Show when each maintenance job last ran, and which queues are stalled or feed themselves.'),
     ('list_totals', 'operator', 'endpoints', 'GET /totals', 'queue totals',
      '{}', '{endpoint, queue}',
      'List the counters of queues: todos, attempts, deliveries and calls of notify hooks. Up to a minute late.'),
@@ -264,6 +264,13 @@ with register (name, access, target, route, command, required, optional, descrip
     ('id', 'string', '{}', '019b5c3e-7a41-7c2d-9f10-3b8e5d6a4c21',
      'The id, as returned by a create or list operation.'),
     ('idempotency_key', 'string', '{}', 'review-42', 'Up to 512 bytes.'),
+    ('ignore_actors', 'array', '{"items": {"type": "string", "maxLength": 200}}', '["review-bot"]',
+     'Ignore events caused by these accounts: logins, or Slack user or bot ids. "none" clears the list.'),
+    ('ignore_events', 'array', '{"items": {"type": "string", "maxLength": 200}}', '["star", "issues.labeled"]',
+     'Ignore these events, given as type or type.action. "none" clears the list.'),
+    ('ignore_fields', 'array', '{"items": {"type": "string", "maxLength": 200}}', '["sender.type=Bot"]',
+     'Ignore bodies with one of these fields, given as path or path=value, such as sender.type=Bot. '
+     '"none" clears the list.'),
     ('include_payload', 'boolean', '{}', 'true', 'Also return the payload and the result of each todo.'),
     ('issuer', 'string', '{"maxLength": 255}', 'https://id.example.org', 'The value of SWITCHBOARD_OIDC_ISSUER.'),
     ('kind', 'string', '{"maxLength": 128}', 'review', 'A label for the kind of work.'),

@@ -18,6 +18,7 @@ begin
         return 0;
     end if;
     v_count := aggregate_activity(v_batch);
+    perform check_for_loops();
     -- Last, because the workers of these todos have to wait until this transaction ends.
     perform count_running_claims();
     v_count := v_count + aggregate_activity(5000);
@@ -27,7 +28,7 @@ end $$;
 
 comment on function switchboard.aggregate_statistics is
 'Maintenance: adds what has happened since the last run to the views statistics and totals. Returns the number of
-records that it processed.';
+records that it processed. It also looks for queues that feed themselves.';
 
 
 create or replace function switchboard_private.op_list_totals(p_request request) returns jsonb

@@ -16,6 +16,9 @@ as $$
         ('hooks', 'warning', 'Endpoints have failing notify hooks',
          'Find them with `switchboard hook list`, and repair or delete them.',
          array(select distinct h.endpoint from failing_hooks() h order by 1)),
+        ('loops', 'warning', 'Queues feed themselves', 'Pause them. `switchboard health` shows who causes the todos.',
+         array(select endpoint_slug(l.endpoint_id) || '/' || l.queue
+               from self_feeding_queues(array(select id from endpoints)) l order by 1)),
         ('queues', 'warning', 'Queues are stalled', 'Start their workers. `switchboard health` has the details.',
          array(select s.endpoint || '/' || s.queue from unattended_queues(array(select id from endpoints)) s
                order by s.waiting_since))
@@ -31,6 +34,10 @@ language sql
 as $$
     select jsonb_build_object(
         'jobs', array(select to_jsonb(j) from switchboard.jobs j order by j.name),
+        'self_feeding_queues', array(
+            select jsonb_build_object('endpoint', endpoint_slug(l.endpoint_id), 'queue', l.queue,
+                                      'webhook_id', l.webhook_id, 'actor', l.sender, 'count', l.count)
+            from self_feeding_queues(p_request.endpoint_ids) l order by l.count desc),
         'stalled_queues', array(
             select to_jsonb(s) from unattended_queues(p_request.endpoint_ids) s order by s.waiting_since))
 $$;

@@ -27,6 +27,7 @@ declare
     v_event   events;
     v_json    jsonb;
     v_target  endpoints;
+    v_rule    text;
 begin
     if v_webhook.id is null then
         perform raise_not_found('webhook');
@@ -41,9 +42,13 @@ begin
     v_json              := parse_body(v_event);
     v_event.delivery_id := find_delivery_id(v_event, v_json);
     v_event.event_type  := find_event_type(v_event, v_json);
+    v_event.actor       := (find_actors(v_event, v_json))[1];
+    v_rule              := matching_ignore_rule(v_webhook, v_event, v_json);
 
     if v_event.source_type = 'slack' and v_event.event_type = 'url_verification' then
         return jsonb_build_object('challenge', scalar_text(v_json->'challenge'));
+    elsif v_rule is not null then
+        perform record_ignored(v_webhook, v_rule);
     elsif (v_event.source_type, v_event.event_type) is distinct from ('github', 'ping') then
         for v_target in
             select * from endpoints e
@@ -60,13 +65,15 @@ begin
     end if;
     return jsonb_build_object(
         'todos', v_todos, 'created', (select count(*) from jsonb_array_elements(v_todos) t where t->'created' = 'true'),
-        'verified', sender_trust(v_event.source_type) = 'signed', 'trust_mode', sender_trust(v_event.source_type));
+        'verified', sender_trust(v_event.source_type) = 'signed', 'trust_mode', sender_trust(v_event.source_type))
+        || jsonb_strip_nulls(jsonb_build_object('ignored', v_rule));
 end $$;
 
 comment on function switchboard.receive_delivery is
 'For the server: stores a delivery whose signature it has checked, and creates a todo for each target endpoint.
 Returns {todos, created, verified, trust_mode}, or {challenge} for Slack. p_headers: lowercase names, without secrets.
-p_form_json: the JSON inside a form-encoded body. Errors: not_found, unavailable (no active target).';
+p_form_json: the JSON inside a form-encoded body. Errors: not_found, unavailable (no active target).
+If the webhook ignores the delivery, it is only counted, and the key ignored names the rule.';
 
 
 create or replace function switchboard.refuse_delivery(p_token text, p_reason text) returns void

@@ -95,7 +95,7 @@ as $$
         'todo_id', p_event.todo_id, 'queue', p_event.queue, 'source_type', p_event.source_type,
         'delivery_id', p_event.delivery_id, 'event_type', p_event.event_type, 'received_at', p_event.received_at,
         'bytes', octet_length(p_event.body), 'endpoint', endpoint_slug(p_event.endpoint_id),
-        'trust_mode', sender_trust(p_event.source_type))
+        'trust_mode', sender_trust(p_event.source_type), 'actor', p_event.actor)
 $$;
 
 

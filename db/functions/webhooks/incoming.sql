@@ -19,10 +19,13 @@ begin
         perform raise_error('limit_exceeded', 'there are too many webhooks; delete one or raise max_webhooks');
     end if;
 
-    insert into webhooks (endpoint_id, source_type, queue, dedupe_hours, token_digest, encrypted_secret, created_at)
+    insert into webhooks (endpoint_id, source_type, queue, dedupe_hours, token_digest, encrypted_secret, created_at,
+                          ignore_actors, ignore_events, ignore_fields)
     values (v_endpoint.id, v_type, p_request.arguments->>'queue',
             coalesce((p_request.arguments->'dedupe_hours')::integer, 0), hash_token(v_token),
-            webhook_secret(p_request, v_type), switchboard_private.now())
+            webhook_secret(p_request, v_type), switchboard_private.now(),
+            ignore_rules(p_request, 'ignore_actors', '{}'), ignore_rules(p_request, 'ignore_events', '{}'),
+            ignore_rules(p_request, 'ignore_fields', '{}'))
     returning * into v_webhook;
     perform write_audit(p_request, v_webhook.id::text, null, webhook_json(v_webhook));
     return jsonb_build_object('webhook', webhook_json(v_webhook), 'path', '/webhooks/w/' || v_token)
@@ -52,8 +55,11 @@ language sql
 as $$
     select write_audit(p_request, p_request.id::text, webhook_json(lock_webhook(p_request)), p_request.arguments);
     update webhooks w
-    set quarantine   = coalesce((p_request.arguments->'quarantine')::boolean, w.quarantine),
-        dedupe_hours = coalesce((p_request.arguments->'dedupe_hours')::integer, w.dedupe_hours)
+    set quarantine    = coalesce((p_request.arguments->'quarantine')::boolean, w.quarantine),
+        dedupe_hours  = coalesce((p_request.arguments->'dedupe_hours')::integer, w.dedupe_hours),
+        ignore_actors = ignore_rules(p_request, 'ignore_actors', w.ignore_actors),
+        ignore_events = ignore_rules(p_request, 'ignore_events', w.ignore_events),
+        ignore_fields = ignore_rules(p_request, 'ignore_fields', w.ignore_fields)
     where w.endpoint_id = (p_request.endpoint).id and w.id = p_request.id
     returning jsonb_build_object('webhook', webhook_json(w));
 $$;
@@ -183,7 +189,10 @@ as $$
         'id', p_webhook.id, 'endpoint_id', p_webhook.endpoint_id, 'endpoint', endpoint_slug(p_webhook.endpoint_id),
         'queue', p_webhook.queue, 'source_type', p_webhook.source_type,
         'trust_mode', sender_trust(p_webhook.source_type),
-        'quarantine', p_webhook.quarantine, 'dedupe_hours', p_webhook.dedupe_hours, 'created_at', p_webhook.created_at)
+        'quarantine', p_webhook.quarantine, 'dedupe_hours', p_webhook.dedupe_hours, 'created_at', p_webhook.created_at,
+        'ignore_actors', p_webhook.ignore_actors, 'ignore_events', p_webhook.ignore_events,
+        'ignore_fields', p_webhook.ignore_fields, 'ignored', p_webhook.ignored,
+        'last_ignored_at', p_webhook.last_ignored_at, 'last_ignored_rule', p_webhook.last_ignored_rule)
 $$;
 
 

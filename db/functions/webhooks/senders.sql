@@ -1,4 +1,4 @@
--- What differs between senders: how far they are trusted, and where a delivery has its id, its type and its title.
+-- What differs between senders: how far they are trusted, and where a delivery has its id, type, actor and title.
 -- Signatures are checked by the server, which has the key to the secrets.
 
 create or replace function switchboard_private.sender_trust(p_source_type text) returns text
@@ -37,6 +37,23 @@ as $$
         else coalesce(scalar_text(p_json->'type'), scalar_text(p_json->'event'))
     end, 128)
 $$;
+
+
+-- The names of the account that caused an event. A Slack bot has several.
+create or replace function switchboard_private.find_actors(p_event events, p_json jsonb) returns text[]
+language plpgsql immutable
+as $$
+declare
+    v_paths text[] := case
+        when p_event.source_type in ('github', 'gitea') then array['sender.login']
+        when p_event.source_type = 'slack'
+            then '{event.user, event.bot_id, event.message.user, event.message.bot_id, user.id}'
+        else '{actor, actor.login, actor.id, sender, sender.login, sender.id}' end;
+begin
+    return array(select one_line(actor, 200)
+                 from unnest(v_paths) path, scalar_text(p_json #> string_to_array(path, '.')) actor
+                 where actor is not null);
+end $$;
 
 
 -- For example "example/project pull request #2 opened: Fix the build", or "stripe invoice.paid".

@@ -1,0 +1,72 @@
+-- A queue feeds itself if ten todos in a row, from the same actor and on the same subject, each arrived while the one
+-- before was being worked on or just after it. aggregate_statistics looks for this; docs/webhooks.md has the limits.
+
+-- sender is the actor of the deliveries. It is null, like webhook_id, if the agent calls create_todo.
+create or replace function switchboard_private.self_feeding_queues(p_endpoint_ids uuid[])
+returns table (endpoint_id uuid, queue text, webhook_id uuid, sender text, count integer)
+language sql
+as $$
+    select c.endpoint_id, c.queue, c.webhook_id, c.actor, c.count
+    from loop_checks c left join webhooks w on w.endpoint_id = c.endpoint_id and w.id = c.webhook_id
+    where c.endpoint_id = any (p_endpoint_ids) and c.report_until > switchboard_private.now()
+      and (c.webhook_id is null or c.actor <> all (w.ignore_actors))
+$$;
+
+
+-- Checks up to 50 queues that have completed todos since their last check, the least recently checked first.
+create or replace function switchboard_private.check_for_loops() returns void
+language sql
+as $$
+    insert into loop_checks (endpoint_id, queue, checked_at, completed, webhook_id, actor, count, report_until)
+    select due.endpoint_id, due.queue, switchboard_private.now(), due.total, l.*
+    from (select t.endpoint_id, t.queue, t.total from queue_totals t left join loop_checks c using (endpoint_id, queue)
+          where t.counter = 'completed' and t.total is distinct from c.completed
+          order by c.checked_at nulls first limit 50) due
+    left join find_loop(due.endpoint_id, due.queue) l on true
+    on conflict (endpoint_id, queue) do update
+    set checked_at = excluded.checked_at, completed = excluded.completed, webhook_id = excluded.webhook_id,
+        actor = excluded.actor, count = excluded.count, report_until = excluded.report_until
+$$;
+
+
+-- The latest loop of a queue. It is reported for ten minutes after its last todo, or for three rounds if it is slow.
+create or replace function switchboard_private.find_loop(p_endpoint_id uuid, p_queue text)
+returns table (webhook_id uuid, actor text, count bigint, report_until timestamptz)
+language sql
+as $$
+    with compared as (
+        select t.*, t.created_at between lag(t.claimed_at) over series and lag(t.finished_at + t.grace) over series
+                    and t.created_at > lag(t.created_at) over series as follows
+        from loop_candidates(p_endpoint_id, p_queue) t
+        window series as (partition by t.webhook_id, t.actor, t.subject order by t.created_at)
+    ), numbered as (  -- a todo that does not follow the one before starts a new chain
+        select c.*, count(*) filter (where c.follows is not true) over series as chain
+        from compared c window series as (partition by c.webhook_id, c.actor, c.subject order by c.created_at))
+    select n.webhook_id, n.actor, count(*),
+           max(n.finished_at) + greatest('10 minutes', 3 * (max(n.finished_at) - min(n.created_at)) / count(*))
+    from numbered n group by n.webhook_id, n.actor, n.subject, n.chain having count(*) >= 10
+    order by max(n.finished_at) desc limit 1
+$$;
+
+
+-- Of the last 200 done todos of a queue, those that its agent or a known actor caused. grace is what "just after"
+-- means. An agent's todos have no subject that sets them apart from a steady producer's, so theirs can be shorter.
+create or replace function switchboard_private.loop_candidates(p_endpoint_id uuid, p_queue text)
+returns table (webhook_id uuid, actor text, subject text, created_at timestamptz, claimed_at timestamptz,
+               finished_at timestamptz, grace interval)
+language sql
+as $$
+    with done as (
+        select t.id, t.queue from todos t
+        where t.endpoint_id = p_endpoint_id and t.status = 'done' and t.finished_at is not null
+        order by t.id desc, t.queue desc limit 5000)  -- the order of todos_finished
+    select e.webhook_id, e.actor,
+           case when e.source_type = 'slack' then t.payload #>> '{event,channel}'
+                when e.id is not null then t.title end,
+           t.created_at, t.claimed_at, t.finished_at,
+           least('10 seconds', case when t.trust_mode = 'agent' then t.finished_at - t.claimed_at end)
+    from todos t
+    left join lateral (select * from events where endpoint_id = p_endpoint_id and id = t.event_id limit 1) e on true
+    where t.id = any (array(select d.id from done d where d.queue = p_queue order by d.id desc limit 200))
+      and (t.trust_mode = 'agent' or e.actor is not null)
+$$;

@@ -1,0 +1,42 @@
+-- A webhook can ignore deliveries by their actor (the account that caused the event), their type or a field.
+
+-- The first rule that matches, such as "actor review-bot". Null if the delivery is to become a todo.
+create or replace function switchboard_private.matching_ignore_rule(p_webhook webhooks, p_event events, p_json jsonb)
+returns text
+language plpgsql stable
+as $$
+begin
+    return coalesce(
+        (select 'actor ' || rule from unnest(p_webhook.ignore_actors) rule, unnest(find_actors(p_event, p_json)) actor
+         where lower(rule) = lower(actor) limit 1),
+        (select 'event ' || rule from unnest(p_webhook.ignore_events) rule
+         where rule in (p_event.event_type, p_event.event_type || '.' || (p_json->>'action')) limit 1),
+        (select 'field ' || rule from unnest(p_webhook.ignore_fields) rule, split_part(rule, '=', 1) path
+         where rule = path || '=' || (p_json #>> string_to_array(path, '.'))
+            or (rule = path and p_json #> string_to_array(path, '.') <> 'null') limit 1));
+end $$;
+
+
+create or replace function switchboard_private.record_ignored(p_webhook webhooks, p_rule text) returns void
+language sql
+as $$
+    update webhooks w
+    set ignored = w.ignored + 1, last_ignored_at = switchboard_private.now(), last_ignored_rule = p_rule
+    where w.endpoint_id = p_webhook.endpoint_id and w.id = p_webhook.id;
+    select count_delivery(p_webhook, 'ignored');
+$$;
+
+
+-- The rules in an argument, or p_current if it was left out. An empty list counts as left out, so "none" clears them.
+create or replace function switchboard_private.ignore_rules(p_request request, p_name text, p_current text[])
+returns text[]
+language plpgsql
+as $$
+declare
+    v_rules text[] := text_array(p_request.arguments->p_name);
+begin
+    if cardinality(v_rules) > 20 or '' = any (v_rules) then
+        perform raise_invalid(p_name, 'must have at most 20 entries and no empty one; pass "none" to clear it');
+    end if;
+    return coalesce(array_remove(v_rules, 'none'), p_current);
+end $$;
