@@ -308,6 +308,7 @@ create table events (
     body        bytea not null,
     form_json   text,                                     -- the JSON inside a form-encoded body
     actor       text,                                     -- the account that caused the event
+    subject     text,                                     -- the Slack channel, or else the title of its todo
     primary key (endpoint_id, id)
 );
 create index events_delivery on events (webhook_id, delivery_id, received_at);

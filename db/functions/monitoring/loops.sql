@@ -1,5 +1,5 @@
--- A queue feeds itself if ten todos in a row, from the same actor and on the same subject, each arrived while the one
--- before was being worked on or just after it. aggregate_statistics looks for this; docs/webhooks.md has the limits.
+-- A queue feeds itself if, ten times in a row, a new todo from the same actor and on the same subject arrived while one
+-- was being worked on or just after it. aggregate_statistics looks for this; docs/webhooks.md has the limits.
 
 -- sender is the actor of the deliveries. It is null, like webhook_id, if the agent calls create_todo.
 create or replace function switchboard_private.self_feeding_queues(p_endpoint_ids uuid[])
@@ -9,7 +9,8 @@ as $$
     select c.endpoint_id, c.queue, c.webhook_id, c.actor, c.count
     from loop_checks c left join webhooks w on w.endpoint_id = c.endpoint_id and w.id = c.webhook_id
     where c.endpoint_id = any (p_endpoint_ids) and c.report_until > switchboard_private.now()
-      and (c.webhook_id is null or c.actor <> all (w.ignore_actors))
+      and (c.webhook_id is null
+           or (w.id is not null and lower(c.actor) not in (select lower(unnest(w.ignore_actors)))))
 $$;
 
 
@@ -34,39 +35,56 @@ create or replace function switchboard_private.find_loop(p_endpoint_id uuid, p_q
 returns table (webhook_id uuid, actor text, count bigint, report_until timestamptz)
 language sql
 as $$
-    with compared as (
-        select t.*, t.created_at between lag(t.claimed_at) over series and lag(t.finished_at + t.grace) over series
-                    and t.created_at > lag(t.created_at) over series as follows
-        from loop_candidates(p_endpoint_id, p_queue) t
-        window series as (partition by t.webhook_id, t.actor, t.subject order by t.created_at)
-    ), numbered as (  -- a todo that does not follow the one before starts a new chain
-        select c.*, count(*) filter (where c.follows is not true) over series as chain
-        from compared c window series as (partition by c.webhook_id, c.actor, c.subject order by c.created_at))
-    select n.webhook_id, n.actor, count(*),
-           max(n.finished_at) + greatest('10 minutes', 3 * (max(n.finished_at) - min(n.created_at)) / count(*))
-    from numbered n group by n.webhook_id, n.actor, n.subject, n.chain having count(*) >= 10
-    order by max(n.finished_at) desc limit 1
+    with done as (
+        select t.*, lead(t.created_at) over (series order by t.created_at) as next_at, count(*) over series as total
+        from loop_candidates(p_endpoint_id, p_queue) t window series as (partition by t.webhook_id, t.actor, t.subject)
+    ), rounds as materialized (
+        select d.*, case
+            when d.next_at between d.claimed_at and d.deadline then d.next_at
+            -- If each todo causes several deliveries, the next todo is older than the claim.
+            else first_delivery(p_endpoint_id, d.webhook_id, d.actor, d.subject, d.claimed_at, d.deadline)
+        end as followed_at
+        from done d where d.total >= 10
+    ), chains as (  -- a todo that nothing followed ends a chain
+        select r.*, count(*) filter (where r.followed_at is null) over series as chain
+        from rounds r window series as (partition by r.webhook_id, r.actor, r.subject order by r.created_at))
+    select c.webhook_id, c.actor, count(*),
+           max(c.deadline) + greatest('10 minutes', 3 * (max(c.deadline) - min(c.claimed_at)) / count(*))
+    from chains c where c.followed_at is not null
+    group by c.webhook_id, c.actor, c.subject, c.chain having count(distinct c.followed_at) >= 10
+    order by max(c.deadline) desc limit 1
 $$;
 
 
--- Of the last 200 done todos of a queue, those that its agent or a known actor caused. grace is what "just after"
--- means. An agent's todos have no subject that sets them apart from a steady producer's, so theirs can be shorter.
+-- Of the last 200 done todos of a queue, those that its agent or a known actor caused. "Just after" ends at deadline.
+-- An agent's todos have no subject that sets them apart from those of a steady producer, so they get less time.
 create or replace function switchboard_private.loop_candidates(p_endpoint_id uuid, p_queue text)
 returns table (webhook_id uuid, actor text, subject text, created_at timestamptz, claimed_at timestamptz,
-               finished_at timestamptz, grace interval)
+               deadline timestamptz)
 language sql
 as $$
     with done as (
         select t.id, t.queue from todos t
         where t.endpoint_id = p_endpoint_id and t.status = 'done' and t.finished_at is not null
         order by t.id desc, t.queue desc limit 5000)  -- the order of todos_finished
-    select e.webhook_id, e.actor,
-           case when e.source_type = 'slack' then t.payload #>> '{event,channel}'
-                when e.id is not null then t.title end,
-           t.created_at, t.claimed_at, t.finished_at,
-           least('10 seconds', case when t.trust_mode = 'agent' then t.finished_at - t.claimed_at end)
+    select e.webhook_id, e.actor, e.subject, t.created_at, t.claimed_at,
+           t.finished_at + least('10 seconds', case when t.trust_mode = 'agent' then t.finished_at - t.claimed_at end)
     from todos t
     left join lateral (select * from events where endpoint_id = p_endpoint_id and id = t.event_id limit 1) e on true
     where t.id = any (array(select d.id from done d where d.queue = p_queue order by d.id desc limit 200))
       and (t.trust_mode = 'agent' or e.actor is not null)
+$$;
+
+
+-- When the first such delivery of a period arrived. Reads at most 50 events.
+create or replace function switchboard_private.first_delivery(
+    p_endpoint_id uuid, p_webhook_id uuid, p_actor text, p_subject text, p_from timestamptz, p_until timestamptz)
+returns timestamptz
+language sql strict
+as $$
+    select min(e.received_at)
+    from (select * from events where endpoint_id = p_endpoint_id and id > (select new_id(p_from))
+          order by id limit 50) e
+    where (e.webhook_id, e.actor, e.subject) = (p_webhook_id, p_actor, p_subject)
+      and e.received_at > p_from and e.received_at <= p_until
 $$;

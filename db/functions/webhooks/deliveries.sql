@@ -145,6 +145,7 @@ begin
         v_stored := add_todo(p_target, v_new);
         if v_stored.created then
             p_event.todo_id := v_stored.id;
+            p_event.subject := coalesce(one_line(p_json #>> '{event,channel}', 200), v_new.title);
             insert into events values (p_event.*);
         end if;
     end if;

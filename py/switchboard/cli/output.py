@@ -21,14 +21,15 @@ COLUMNS = {
     "audit": "created_at operation actor endpoint subject after id",
     "calls": "last_tried_at reason outcome tries error queue todo_id id",
     "endpoints": "slug queues active connected expires_at last_seen_at id",
-    "events": "id received_at event_type endpoint queue source_type bytes todo_id",
+    "events": "id received_at event_type actor endpoint queue source_type bytes todo_id",
     "hooks": "id status url calls_pending endpoint failing_since queues",
     "questions": "id question choices endpoint queue title asked_at",
     "queues": "endpoint queue pending claimed retrying dead_letters budget_status scheduled blocked oldest_pending_at "
     "status used remaining in_flight max_in_flight next_eligible_at window_resets_at pause_reason",
     "refused_deliveries": "received_at reason webhook_id endpoint id",
+    "self_feeding_queues": "endpoint queue count actor webhook_id",
     "todos": "id state title payload result queue endpoint attempt created_at owner next_retry_at available_at",
-    "webhooks": "id endpoint queue source_type quarantine created_at",
+    "webhooks": "id endpoint queue source_type quarantine ignored created_at",
 }
 FIRST_FIELDS = ["id", "lease_token", "slug", "name", "title", "endpoint", "queue", "state", "status"]
 JSON_FIELDS = ["result", "payload"]  # written by third parties, so they are printed as JSON and come last
@@ -71,6 +72,8 @@ def format_object(fields: Json, find_slug: FindSlug, indent: str = "") -> Iterat
 
 
 def is_section(name: str, value: Any) -> bool:
+    if name.startswith("ignore_"):  # lists of text, which would look like tables when they are empty
+        return False
     items = value if isinstance(value, list) else [value]
     return name not in JSON_FIELDS and all(isinstance(item, dict) for item in items)
 

@@ -7,6 +7,7 @@ import re
 import shlex
 import subprocess
 import sys
+from string import Template
 
 import pytest
 from click.testing import CliRunner
@@ -210,6 +211,28 @@ def test_secrets_rotate_keeps_a_secret_that_is_set_at_the_same_time(cli, admin, 
     assert stored_secrets(admin) == {"newer", created["signing_secret"]}
 
 
+def run_examples(cli, page, **variables):
+    lines = re.findall(r"^switchboard ([^#\n]+)", (ROOT / "docs" / page).read_text(), re.MULTILINE)
+    return "".join(cli.text(Template(line).substitute(variables)) for line in lines)
+
+
 def test_the_commands_in_the_documentation_work(cli):
-    lines = re.findall(r"^switchboard ([^#\n]+)", (ROOT / "docs/rest.md").read_text(), re.MULTILINE)
-    assert "Review pull request 42" in "".join(cli.text(line) for line in lines)
+    assert "Review pull request 42" in run_examples(cli, "rest.md")
+    assert "Provider outage" in run_examples(cli, "budgets.md")
+
+
+def test_the_commands_for_webhooks_in_the_documentation_work(cli, base_url, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "secret.txt").write_text("a secret of my choice")
+    created = cli.json("webhook create agent github github", public_url=base_url)
+    webhook_id = created["webhook"]["id"]
+    cli.text(f"webhook update {webhook_id} --quarantine")
+    Sender(created["url"], created["signing_secret"]).deliver(b"{}")
+    (event,) = cli.json("event list")["events"]
+
+    run_examples(cli, "webhooks.md", WEBHOOK=webhook_id, EVENT=event["id"], TODO=event["todo_id"])
+
+    response = Sender(created["url"], "a secret of my choice").deliver(b'{"sender": {"login": "review-bot"}}')
+    assert (response.status_code, response.json()["ignored"]) == (202, "actor review-bot")
+    todos = cli.json("todo list --queue github")["todos"]
+    assert [todo["endpoint"] for todo in todos] == ["reviewer", "agent"]
