@@ -35,7 +35,7 @@ to switchboard_cron, switchboard_app;
 
 grant execute on function
     authenticate, list_tools, call, find_webhook, receive_delivery, refuse_delivery, take_doorbell, take_hook_calls,
-    close_doorbell, finish_hook_call, answer, sign_in, sign_out
+    close_doorbell, finish_hook_call, answer, sign_in, sign_out, open_task, call_task
 to switchboard_app;
 
 grant execute on function

@@ -258,6 +258,23 @@ create unlogged table doorbell_streams (
     primary key (endpoint_id, id)
 );
 
+-- Calls of claim_next that wait as MCP tasks. See api/tasks.sql.
+create table tasks (
+    endpoint_id uuid not null,
+    id          uuid not null default gen_random_uuid(),
+    status      text not null default 'working' check (status in ('working', 'completed', 'cancelled')),
+    arguments   jsonb not null,
+    answer      jsonb,                                    -- set when it is completed
+    created_at  timestamptz not null,
+    polled_at   timestamptz not null,
+    ended_at    timestamptz,
+    wait_until  timestamptz not null,
+    keep_until  timestamptz not null,
+    primary key (endpoint_id, id)
+);
+create index tasks_working on tasks (endpoint_id) where status = 'working';
+create index tasks_kept on tasks (endpoint_id, keep_until);
+
 create table queue_stall_nudges (
     endpoint_id    uuid not null,
     queue          text collate "C" not null,

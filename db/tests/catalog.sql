@@ -48,7 +48,7 @@ create temp table allowed (roles, names) as values
     ('{admin,app,cron}', '{reap_expired, requeue_due_retries, sweep_stalled, reopen_admission, retire_endpoints,
         aggregate_statistics, prune, refresh_scan_hints, due_jobs}'),
     ('{admin,app}', '{authenticate, list_tools, call, find_webhook, receive_delivery, refuse_delivery, take_doorbell,
-        close_doorbell, take_hook_calls, finish_hook_call, answer, sign_in, sign_out}'),
+        close_doorbell, take_hook_calls, finish_hook_call, answer, sign_in, sign_out, open_task, call_task}'),
     ('{admin}', '{run, create_human, vend_endpoint, update_endpoint, rotate_credential, revoke_endpoint, bind_login,
         unbind_login, set_admission_policy, clear_admission_policy, pause_queue, resume_queue, list_secrets,
         replace_secret}');

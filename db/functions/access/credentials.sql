@@ -185,6 +185,19 @@ begin
 end $$;
 
 
+create or replace function switchboard_private.find_agent_endpoint(p_credential text) returns endpoints
+language plpgsql
+as $$
+declare
+    v_caller caller := find_caller(p_credential);
+begin
+    if v_caller.role is distinct from 'agent' then
+        perform raise_error('unauthenticated', 'the credential is not valid; ask its owner for a current one');
+    end if;
+    return find_endpoint(v_caller.name);
+end $$;
+
+
 create or replace function switchboard_private.add_credential(p_endpoint endpoints) returns text
 language plpgsql
 as $$

@@ -9,7 +9,7 @@ as $$
 $$;
 
 
--- The server handles wait_seconds by calling again.
+-- The server handles wait_seconds by calling again, or with a task (tasks.sql).
 create or replace function switchboard_private.op_claim_next(p_request request, p_bytes integer default 30000)
 returns jsonb
 language plpgsql

@@ -53,7 +53,8 @@ as $$ select run_job('prune') + prune_sessions() $$;
 
 comment on function switchboard.prune is
 'Maintenance: deletes ended todos, events and audit entries beyond their endpoint''s retention, budget windows and
-statistics after 35 days, calls of notify hooks after 7 days, and ended sessions of the board. Returns how many.';
+statistics after 35 days, calls of notify hooks after 7 days, expired MCP tasks, and ended sessions of the board.
+Returns how many.';
 
 
 create or replace function switchboard.refresh_scan_hints() returns integer

@@ -26,13 +26,21 @@ begin
             select s.ctid from queue_statistics s
             where s.endpoint_id = p_endpoint.id and s.minute < v_now - interval '35 days' limit p_limit))
         returning 1
+    ), old_tasks as (
+        delete from tasks where ctid = any (array(
+            select t.ctid from tasks t
+            where t.endpoint_id = p_endpoint.id
+              and t.keep_until < case when p_endpoint.revoked_at is null then v_now else 'infinity' end
+            limit p_limit for update skip locked))
+        returning 1
     ), old_windows as (
         delete from admission_windows w
         where w.endpoint_id = p_endpoint.id and w.window_start < v_now - interval '35 days'
         returning 1
     )
     select count(*) into v_count
-    from (table old_audit union all table old_calls union all table old_statistics union all table old_windows) deleted;
+    from (table old_audit union all table old_calls union all table old_statistics union all table old_tasks
+          union all table old_windows) deleted;
 
     v_count := v_count + prune_todos(p_endpoint, v_cutoff, p_limit);
     return v_count + prune_events(p_endpoint, v_cutoff_id, p_limit);

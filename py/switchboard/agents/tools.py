@@ -1,20 +1,18 @@
 """The MCP server. Its tools are the operations that the caller's endpoint was granted."""
 
-import json
 from functools import partial
 from importlib.metadata import version
 from typing import Any
 
 import mcp_types as types
 from mcp import MCPError
-from mcp.server import InitializationOptions, Server, ServerRequestContext
-from starlette.requests import Request
+from mcp.server import InitializationOptions, Server
 
+from switchboard.agents.messages import Context, http_request, tool_result
+from switchboard.agents.tasks import Tasks, supports_tasks
 from switchboard.agents.waiting import Waiter, WaitingClaims
 from switchboard.errors import ApiError
-from switchboard.operations import Operations
-
-Context = ServerRequestContext[Any, Request]
+from switchboard.operations import Json, Operations
 
 INSTRUCTIONS = """\
 This is a work queue. Call claim_next and do what the todo requires. Then call complete with its id, its lease_token \
@@ -32,10 +30,11 @@ class ServerWithDoorbell(Server[Any]):
         """Announce the doorbell in the answer to initialize. Revisions without initialize have no stream for it."""
         options = super().create_initialization_options(*args, **kwargs)
         options.capabilities.experimental = {"claude/channel": {}}
+        options.capabilities.extensions = None  # tasks need a newer revision
         return options
 
 
-def create_mcp_server(operations: Operations, waiting: WaitingClaims) -> Server[Any]:
+def create_mcp_server(operations: Operations, waiting: WaitingClaims, tasks: Tasks) -> Server[Any]:
     async def list_tools(context: Context, _: types.PaginatedRequestParams | None) -> types.ListToolsResult:
         try:
             tools = await operations.list_tools(http_request(context).state.caller)
@@ -43,19 +42,21 @@ def create_mcp_server(operations: Operations, waiting: WaitingClaims) -> Server[
             raise MCPError(types.INTERNAL_ERROR, str(error), error.body()) from None
         return types.ListToolsResult(tools=[types.Tool.model_validate(tool) for tool in tools])
 
-    async def call_tool(context: Context, params: types.CallToolRequestParams) -> types.CallToolResult:
+    async def call_tool(context: Context, params: types.CallToolRequestParams) -> types.CallToolResult | Json:
         request = http_request(context)
-        arguments = params.arguments or {}
-        call = partial(operations.call, request.state.caller, params.name, arguments)
-        if params.name == "claim_next" and isinstance(seconds := arguments.get("wait_seconds"), int | float):
-            waiter = Waiter(request.state.caller.id, context.request_id, request.is_disconnected)
-            answer = await waiting.claim(waiter, call, seconds)
-        else:
+        caller, arguments = request.state.caller, params.arguments or {}
+        call = partial(operations.call, caller, params.name, arguments)
+        seconds = arguments.get("wait_seconds")
+        if params.name != "claim_next" or not isinstance(seconds, int | float) or seconds <= 0:
+            return tool_result(await call())
+        if supports_tasks(context):
             answer = await call()
-        text = json.dumps(answer, ensure_ascii=False, separators=(",", ":"))
-        return types.CallToolResult(
-            content=[types.TextContent(text=text)], structured_content=answer, is_error="error" in answer
-        )
+            if not answer.get("empty"):
+                return tool_result(answer)
+            if task := await tasks.open(caller, arguments):
+                return task
+        waiter = Waiter(caller.id, context.request_id, request.is_disconnected)
+        return tool_result(await waiting.claim(waiter, call, seconds))
 
     async def cancel(context: Context, params: types.CancelledNotificationParams) -> None:
         waiting.cancel(http_request(context).state.caller.id, params.request_id)
@@ -65,13 +66,9 @@ def create_mcp_server(operations: Operations, waiting: WaitingClaims) -> Server[
         version=version("switchboard"),
         instructions=INSTRUCTIONS,
         on_list_tools=list_tools,
-        on_call_tool=call_tool,
         get_tool_input_schema=lambda _: None,  # otherwise the SDK lists the tools before every call
     )
     server.add_notification_handler("notifications/cancelled", types.CancelledNotificationParams, cancel)
+    server.add_request_handler("tools/call", types.CallToolRequestParams, call_tool)  # may return a task
+    tasks.register(server)
     return server
-
-
-def http_request(context: Context) -> Request:
-    assert context.request is not None
-    return context.request

@@ -9,6 +9,7 @@ from starlette.responses import JSONResponse
 from starlette.types import Receive, Scope, Send
 
 from switchboard.agents.doorbell import Doorbell
+from switchboard.agents.tasks import Tasks
 from switchboard.agents.tools import create_mcp_server
 from switchboard.agents.waiting import WaitingClaims
 from switchboard.errors import ApiError
@@ -25,7 +26,7 @@ class McpTransport:
         self._limits = limits
         self._doorbell = Doorbell(operations, listener)
         self.manager = StreamableHTTPSessionManager(
-            create_mcp_server(operations, WaitingClaims(listener)),
+            create_mcp_server(operations, WaitingClaims(listener), Tasks(operations.database)),
             stateless=True,
             json_response=True,
             max_request_body_size=MAX_BODY_BYTES,
@@ -34,9 +35,11 @@ class McpTransport:
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         request = Request(scope, receive)
         request.state.caller = caller = await self._authenticate(request)
-        self._limits.limit_requests(caller.id)
         revision = request.headers.get("mcp-protocol-version")
         has_doorbell = revision is None or revision in HANDSHAKE_PROTOCOL_VERSIONS
+        # Polls are counted separately, so that idle agents cannot use up the limit of those that are working.
+        is_poll = not has_doorbell and request.headers.get("mcp-method") == "tasks/get"
+        self._limits.limit_requests(f"{caller.id}/polls" if is_poll else caller.id)
         if request.method == "GET" and has_doorbell:
             await self._doorbell.stream(caller, receive, send)
         elif caller.channels and revision and not has_doorbell:

@@ -81,6 +81,7 @@ class Agent:
     url: str
     credential: str
     revision: str = REVISIONS[-1]
+    extensions: tuple[str, ...] = ()
 
     def request(self, method, params=None, headers=None, request_id=1):
         params = dict(params or {})
@@ -92,10 +93,11 @@ class Agent:
         if self.revision != "2025-03-26" and method != "initialize":
             defaults["MCP-Protocol-Version"] = self.revision
         if self.revision == "2026-07-28":
-            defaults |= {"Mcp-Method": method} | ({"Mcp-Name": params["name"]} if "name" in params else {})
+            name = params.get("name", params.get("taskId"))
+            defaults |= {"Mcp-Method": method} | ({} if name is None else {"Mcp-Name": name})
             params["_meta"] = {
                 "io.modelcontextprotocol/protocolVersion": self.revision,
-                "io.modelcontextprotocol/clientCapabilities": {},
+                "io.modelcontextprotocol/clientCapabilities": {"extensions": {key: {} for key in self.extensions}},
             }
         message = {"jsonrpc": "2.0", "method": method, "params": params} | ({"id": request_id} if request_id else {})
         return http.build_request("POST", self.url, content=json.dumps(message), headers=defaults | (headers or {}))

@@ -120,6 +120,8 @@ class Model(ThreadingHTTPServer):
         self.conversations = []
 
     def reply(self, conversation):
+        if not conversation.tools and not conversation.results and "still connecting" in str(conversation.request):
+            return ToolCall("ToolSearch", {"query": "switchboard"})  # An interactive Claude Code asks for this.
         if not conversation.tools:  # Agents also ask for other things, such as a title for the session.
             return "No Switchboard tools were offered."
         self.conversations.append(conversation)
