@@ -9,10 +9,10 @@ PYTEST := $(PY) -m pytest --quiet --numprocesses 2
 INSTALL := $(PY) -m pip install -qq --disable-pip-version-check --editable
 
 .DEFAULT_GOAL := help
-.PHONY: help up demo docs lint check test stress bench clean
+.PHONY: help up demo docs lint check test stress bench bench-board clean
 
 help: ## Show this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-8s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' Makefile
 
 up: $(RUN) ## Start PostgreSQL and the server, and print how to connect
 	@exec $(PY) -m switchboard up
@@ -41,6 +41,9 @@ stress: $(DEV) ## Run the long tests: real agents, more drivers, killed servers,
 
 bench: $(RUN) $(PEERS) ## Compare the speed with pgmq and Procrastinate; for options, add ARGS=--help
 	@PYTHONPATH=py/tests exec $(PY) -m bench $(ARGS)
+
+bench-board: $(RUN) ## Measure the board with 5 million todos and 100 open tabs; for options, add ARGS=--help
+	@PYTHONPATH=py/tests exec $(PY) -m bench.board $(ARGS)
 
 clean: ## Stop the test servers, and remove installed packages and caches; keep the data
 	$(PYTHON) py/tests/servers.py

@@ -75,14 +75,20 @@ begin
     -- The past week, with a daily rise and fall
     delete from activity;
     insert into queue_statistics (endpoint_id, minute, queue, created, claimed, completed, failed, expired, refused,
-                                  seconds_waited, seconds_worked)
+                                  seconds_waited, seconds_worked, pending)
     select id, date_trunc('minute', now()) - age * interval '1 minute', queue, done, done + failed, done, failed, 0, 0,
-           (done + failed) * (5 + 15 * done * random()), (done + failed) * (50 + 60 * random())
+           (done + failed) * (5 + 15 * done * random()), (done + failed) * (50 + 60 * random()),
+           4 + done + 3 * cos(age * pi() / 720)
     from (select id, queue, age, floor(random() + rate * (1.2 + cos((age - 150) * pi() / 720)) * 2 * random()) as done,
                  (random() < rate / 20)::integer as failed
           from sample_queues, generate_series(1, 7 * 1440) age where queue <> 'github' or age > 50) minutes
-    where done + failed > 0;
-    insert into admission_windows (endpoint_id, queue, window_start, used)
-    select endpoint_id, queue, window_start - day * interval '24 hours', least(5, 2 + day * 3 % 5)
+    on conflict do nothing;
+    insert into queue_statistics (endpoint_id, span, minute, queue, created, claimed, completed, failed,
+                                  seconds_waited, seconds_worked, pending)
+    select endpoint_id, '1 hour', date_bin('1 hour', minute, 'epoch') as start, queue, sum(created), sum(claimed),
+           sum(completed), sum(failed), sum(seconds_waited), sum(seconds_worked), avg(pending)
+    from queue_statistics group by endpoint_id, start, queue on conflict do nothing;
+    insert into admission_windows (endpoint_id, queue, window_start, used, used_up)
+    select endpoint_id, queue, window_start - day * interval '24 hours', least(5, 2 + day * 3 % 5), day * 3 % 5 > 2
     from admission_windows, generate_series(1, 7) day;
 end $$;

@@ -97,13 +97,15 @@ comment on view switchboard.events is 'One row per stored delivery of an incomin
 
 create or replace view switchboard.statistics with (security_barrier) as
 select e.slug as endpoint, s.queue, s.minute, s.created, s.claimed, s.completed, s.failed, s.expired, s.refused,
-       s.seconds_waited, s.seconds_worked, s.endpoint_id
-from visible_endpoints e, lateral (select * from queue_statistics where endpoint_id = e.id offset 0) s
+       s.seconds_waited, s.seconds_worked, s.pending, s.endpoint_id
+from visible_endpoints e,
+lateral (select * from queue_statistics where endpoint_id = e.id and span = '1 minute' offset 0) s
 where e.sees_all or s.queue = any (e.queues);
 
 comment on view switchboard.statistics is
 'What happened in each queue and minute of the last 35 days, up to a minute late. refused counts calls of claim_next
-that got nothing because of a budget. The seconds are sums over all claims and ended attempts.';
+that got nothing because of a budget. The seconds are sums over all claims and ended attempts. pending is the number of
+pending todos at the last count in that minute.';
 
 
 create or replace view switchboard.totals with (security_barrier) as

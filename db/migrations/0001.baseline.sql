@@ -191,6 +191,7 @@ create table admission_windows (
     queue        text collate "C" not null,
     window_start timestamptz not null,
     used         integer not null,
+    used_up      boolean not null default false,          -- it has reached the limit that applied at the time
     primary key (endpoint_id, queue, window_start)
 );
 
@@ -368,20 +369,33 @@ create table activity (
     waited_from timestamptz                               -- set if that attempt's claim has not been counted yet
 );
 
+-- One row for each minute, and one for each hour so that the chart of a week reads few rows.
 create table queue_statistics (
     endpoint_id    uuid not null,
-    minute         timestamptz not null,
+    minute         timestamptz not null,                  -- the first one of the span
     queue          text collate "C" not null,
-    created        bigint not null,
-    claimed        bigint not null,
-    completed      bigint not null,
-    failed         bigint not null,
-    expired        bigint not null,
-    refused        bigint not null,
-    seconds_waited double precision not null,
-    seconds_worked double precision not null,
-    primary key (endpoint_id, minute, queue)
+    created        bigint not null default 0,
+    claimed        bigint not null default 0,
+    completed      bigint not null default 0,
+    failed         bigint not null default 0,
+    expired        bigint not null default 0,
+    refused        bigint not null default 0,
+    seconds_waited double precision not null default 0,
+    seconds_worked double precision not null default 0,
+    pending        bigint not null default 0,             -- at the last count in the span
+    span           interval not null default '1 minute',
+    primary key (endpoint_id, span, minute, queue)
 );
+
+-- See monitoring/queues.sql.
+create table queue_counts (
+    endpoint_id uuid not null,
+    status      todo_status not null,
+    queue       text collate "C" not null,
+    count       bigint not null,
+    counted_at  timestamptz not null
+);
+create index queue_counts_endpoint on queue_counts (endpoint_id, status);
 
 create table queue_totals (
     endpoint_id uuid not null,

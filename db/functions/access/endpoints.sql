@@ -143,15 +143,6 @@ as $$
 $$;
 
 
-create or replace function switchboard_private.op_list_queues(p_request request) returns jsonb
-language sql
-as $$
-    select jsonb_build_object('queues', array(
-        select to_jsonb(q) from switchboard.queues q where q.endpoint_id = any (p_request.endpoint_ids)
-        order by q.endpoint, q.queue))
-$$;
-
-
 create or replace function switchboard_private.save_settings(p_endpoint_id uuid, p_settings jsonb) returns endpoints
 language plpgsql
 as $$

@@ -24,7 +24,7 @@ with answers (names, fields) as (values
     ('NextClaim claim_next', 'empty boolean, todo Todo?, admission AdmissionUsage?, deferred Deferral[]?'),
     ('Queue', 'endpoint string, endpoint_id uuid, queue string, pending integer, scheduled integer, claimed integer,
         retrying integer, dead_letters integer, oldest_pending_at time?, budget_status string, next_eligible_at time?,
-        pause_reason string?, blocked integer'),
+        pause_reason string?, blocked integer, used integer?, max_claims_per_window integer?, max_in_flight integer?'),
     ('Admission', 'endpoint string?, queue string, status string, claims_allowed integer?, next_eligible_at time?,
         exact boolean?, pause_reason string?, max_in_flight integer?, in_flight integer?,
         max_claims_per_window integer?, used integer?, remaining integer?, window_started_at time?,
@@ -35,7 +35,7 @@ with answers (names, fields) as (values
         pause_reason string?'),
     ('Policy', 'max_in_flight integer?, max_claims_per_window integer?, window PolicyWindow?'),
     ('PolicyWindow', 'period string, tz string, start string, weekday string?'),
-    ('WindowUsage', 'window_start time, used integer'),
+    ('WindowUsage', 'window_start time, used integer, used_up boolean'),
     ('Webhook', 'id uuid, endpoint_id uuid, queue string, source_type string, trust_mode string, quarantine boolean,
         dedupe_hours integer, created_at time, endpoint string, ignore_actors string[], ignore_events string[],
         ignore_fields string[], ignored integer, last_ignored_at time?, last_ignored_rule string?'),
@@ -62,6 +62,15 @@ with answers (names, fields) as (values
     ('StalledQueue', 'endpoint string, queue string, todo_id uuid, waiting_since time, nudges integer,
         last_nudged_at time?'),
     ('SelfFeedingQueue', 'endpoint string, queue string, webhook_id uuid?, actor string?, count integer'),
+    ('Problem', 'kind string, summary string, detail string?, endpoint string?, queue string?, id uuid?, count integer?,
+        since time?, until time?, errors ErrorCount[]?, choices string[]?, question_number integer?,
+        budget_is_zero boolean?'),
+    ('ErrorCount', 'error string, count integer'),
+    ('RunningClaim', 'id uuid, endpoint string, queue string, title string, owner string, progress string?,
+        claimed_at time, lease_expires_at time'),
+    ('Interval', 'start time, created integer, claimed integer, completed integer, failed integer, pending integer,
+        seconds_waited number, seconds_worked number'),
+    ('Throughput', 'endpoint string, queue string, completed integer, by_interval integer[]'),
     ('Total', 'endpoint string, queue string, counter string, total integer, last_at time'),
     ('Error', 'code string, message string, field string?, state string?, queue string?, reason string?,
         next_eligible_at time?, exact boolean?, pause_reason string?'),
@@ -102,6 +111,9 @@ with answers (names, fields) as (values
 
     -- Monitoring
     ('get_health', 'jobs Job[], stalled_queues StalledQueue[], self_feeding_queues SelfFeedingQueue[]'),
+    ('list_problems', 'problems Problem[], total integer'),
+    ('list_claims', 'claims RunningClaim[]'),
+    ('get_statistics', 'period string, intervals Interval[], throughput Throughput[]'),
     ('list_totals', 'totals Total[]'),
 
     -- Endpoints and people

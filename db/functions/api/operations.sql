@@ -71,7 +71,8 @@ with register (name, access, target, route, command, required, optional, descrip
     -- Queues and budgets
     ('list_queues', 'operator', 'endpoints', 'GET /queues', 'queue list',
      '{}', '{endpoint}',
-     'List queues with their numbers of todos and the status of their budgets.'),
+     'List queues with their numbers of todos and the status of their budgets. Numbers from 1,000 up may be a '
+     'minute old.'),
     ('retry_failed', 'operator', 'endpoint', 'POST /queues/{endpoint}/{queue}/retry', 'queue retry',
      '{endpoint, queue}', '{}',
      'Retry all dead letters of a queue.'),
@@ -162,6 +163,15 @@ with register (name, access, target, route, command, required, optional, descrip
     ('get_health', 'operator', 'endpoints', 'GET /health', 'health',
      '{}', '{endpoint}',
      'Show when each maintenance job last ran, and which queues are stalled or feed themselves.'),
+    ('list_problems', 'operator', 'endpoints', 'GET /problems', 'problems',
+     '{}', '{endpoint, queue, limit}',
+     'List what needs attention, most urgent first. The limit applies to each kind of problem.'),
+    ('list_claims', 'operator', 'endpoints', 'GET /claims', 'todo claims',
+     '{}', '{endpoint, queue, limit}',
+     'List who works on which todo, longest claim first. Reads up to 1,000 claims of each endpoint.'),
+    ('get_statistics', 'operator', 'endpoints', 'GET /statistics', 'queue statistics',
+     '{}', '{period, endpoint, queue}',
+     'Show what happened in the last hour, day or week. failed includes expired leases. Up to a minute late.'),
     ('list_totals', 'operator', 'endpoints', 'GET /totals', 'queue totals',
      '{}', '{endpoint, queue}',
      'List the counters of queues: todos, attempts, deliveries and calls of notify hooks. Up to a minute late.'),
@@ -290,6 +300,7 @@ with register (name, access, target, route, command, required, optional, descrip
     ('operations', 'array', '{"items": {"type": "string"}}', '["default", "create_todo"]',
      'All operations that the endpoint may call. "default" stands for the default grant, "none" for nothing.'),
     ('payload', 'object', '{}', '{"number": 42}', 'The data for the work, up to 256 KiB.'),
+    ('period', 'string', '{"enum": ["hour", "day", "week"]}', 'day', 'How far to look back. Default hour.'),
     ('policy', 'object', '{"properties": {
         "max_in_flight": {"type": "integer", "minimum": 0, "maximum": 10000},
         "max_claims_per_window": {"type": "integer", "minimum": 0, "maximum": 1000000},

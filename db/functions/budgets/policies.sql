@@ -136,7 +136,8 @@ language sql
 as $$
     select jsonb_build_object(
         'admission', to_jsonb(b),
-        'windows', array(select jsonb_build_object('window_start', w.window_start, 'used', w.used)
+        'windows', array(select jsonb_build_object('window_start', w.window_start, 'used', w.used,
+                                                   'used_up', w.used_up)
                          from admission_windows w where w.endpoint_id = (p_request.endpoint).id and w.queue = b.queue
                          order by w.window_start desc limit 30),
         'audit', array(select to_jsonb(a) from audit_log a
@@ -191,3 +192,16 @@ begin
         perform refresh_endpoint(p_endpoint_id);
     end if;
 end $$;
+
+
+-- For maintenance. The history must not depend on the current limit, which may have changed since.
+create or replace function switchboard_private.mark_used_up_windows() returns void
+language sql
+as $$
+    update admission_windows set used_up = true
+    where ctid = any (array(
+        select newest.ctid from admission_policies p, lateral (
+            select w.ctid, w.used, w.used_up from admission_windows w
+            where w.endpoint_id = p.endpoint_id and w.queue = p.queue order by w.window_start desc limit 1) newest
+        where newest.used = (p.policy->>'max_claims_per_window')::integer and not newest.used_up))
+$$;

@@ -24,7 +24,8 @@ begin
     ), old_statistics as (
         delete from queue_statistics where ctid = any (array(
             select s.ctid from queue_statistics s
-            where s.endpoint_id = p_endpoint.id and s.minute < v_now - interval '35 days' limit p_limit))
+            where s.endpoint_id = p_endpoint.id and s.span = any (statistics_spans())
+              and s.minute < v_now - interval '35 days' limit p_limit))
         returning 1
     ), old_tasks as (
         delete from tasks where ctid = any (array(

@@ -18,9 +18,9 @@ begin
         return 0;
     end if;
     v_count := aggregate_activity(v_batch);
-    perform check_for_loops();
+    perform check_for_loops(), store_counts();
     -- Last, because the workers of these todos have to wait until this transaction ends.
-    perform count_running_claims();
+    perform count_running_claims(), mark_used_up_windows();
     v_count := v_count + aggregate_activity(5000);
     update maintenance_jobs j set has_more = v_count >= 5000 where j.name = 'aggregate_statistics';
     return v_count;
@@ -51,6 +51,11 @@ begin
     insert into activity (endpoint_id, happened_at, amount, queue, counter)
     values (p_endpoint_id, switchboard_private.now(), p_amount, p_queue, p_counter);
 end $$;
+
+
+create or replace function switchboard_private.statistics_spans() returns interval[]
+language sql immutable
+as $$ select '{1 minute, 1 hour}'::interval[] $$;
 
 
 -- The value for activity.waited_from: null if the todo's current claim has been counted already.
@@ -101,9 +106,9 @@ as $$
         on conflict (endpoint_id, queue, counter) do update
         set total = t.total + excluded.total, last_at = greatest(t.last_at, excluded.last_at)
     ), minutes as (
-        insert into queue_statistics as s (endpoint_id, minute, queue, created, claimed, completed, failed, expired,
-                                           refused, seconds_waited, seconds_worked)
-        select endpoint_id, minute, queue,
+        insert into queue_statistics as s (endpoint_id, span, minute, queue, created, claimed, completed, failed,
+                                           expired, refused, seconds_waited, seconds_worked)
+        select endpoint_id, span, date_bin(span, minute, 'epoch') as start, queue,
                coalesce(sum(amount) filter (where counter = 'created'), 0),
                coalesce(sum(amount) filter (where counter = 'claimed'), 0),
                coalesce(sum(amount) filter (where counter = 'completed'), 0),
@@ -112,8 +117,8 @@ as $$
                coalesce(sum(amount) filter (where counter like 'refused:%'), 0),
                coalesce(sum(seconds) filter (where counter = 'claimed'), 0),
                coalesce(sum(seconds) filter (where counter <> 'claimed'), 0)
-        from sums group by endpoint_id, minute, queue
-        on conflict (endpoint_id, minute, queue) do update
+        from sums, unnest(statistics_spans()) span group by endpoint_id, span, start, queue
+        on conflict (endpoint_id, span, minute, queue) do update
         set created = s.created + excluded.created, claimed = s.claimed + excluded.claimed,
             completed = s.completed + excluded.completed, failed = s.failed + excluded.failed,
             expired = s.expired + excluded.expired, refused = s.refused + excluded.refused,

@@ -59,8 +59,13 @@ begin
     from endpoints e cross join unnest(e.queues) q cross join oldest_trusted_todo(e, q) t
     left join queue_stall_nudges n on n.endpoint_id = e.id and n.queue = q
     where e.id = any (p_endpoint_ids) and e.active_until > v_now and t.waiting_since < v_since and has_room(e, q)
-      and not exists (select from claimed_todos(e.id) c where c.queue = q and c.claimed_at > v_since)
-      and (e.id, q) not in (select c.endpoint_id, c.queue from last_claims() c where c.claimed_at > v_since);
+      and case  -- a claim is in one of three places; the cheapest to read comes first
+          when (select c.last_at from queue_totals c
+                where c.endpoint_id = e.id and c.queue = q and c.counter = 'claimed') > v_since then false
+          when exists (select from claimed_todos(e.id) c where c.queue = q and c.claimed_at > v_since) then false
+          when t.id is not null then (e.id, q) not in (
+              select a.endpoint_id, a.queue from activity a
+              where a.endpoint_id = any (p_endpoint_ids) and a.claimed_at > v_since) end;
 end $$;
 
 

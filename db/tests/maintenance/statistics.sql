@@ -33,12 +33,13 @@ call work('other', true);
 
 select expect('each minute of ' || slug, format($$
     select to_char(minute, 'MI'), created, claimed, completed, failed, expired, refused, round(seconds_waited),
-           round(seconds_worked) from statistics where endpoint = %L order by minute $$, slug),
+           round(seconds_worked) from statistics
+    where endpoint = %L and created + claimed + completed > 0 order by minute $$, slug),
     '00, 6, 6, 0, 0, 0, 0, 60, 0; 01, 0, 0, 3, 1, 0, 0, 0, 300; 02, 0, 2, 1, 0, 1, 1, 60, 120')
 from unnest('{agent,other}'::text[]) slug;
 
 select advance_clock('36 days'), prune(), aggregate_statistics();
-select is_empty('table statistics', 'minutes are deleted after 35 days');
+select is_empty($$ select from statistics where minute < '2030-02-01' $$, 'minutes are deleted after 35 days');
 select is((select jsonb_object_agg(counter, total) from totals where endpoint = slug),
     '{"created": 6, "claimed": 8, "charged": 8, "completed": 4, "failed": 1, "released": 1, "expired": 1,
       "refused:window_exhausted": 1, "attempt:1": 7, "attempt:2": 1}', 'the totals of ' || slug || ' stay')

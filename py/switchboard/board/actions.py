@@ -18,6 +18,7 @@ ACTIONS = {
     "fail": Action("Fail", "The attempt was marked as failed."),
     "release": Action("Release", "The todo was released."),
     "retry": Action("Retry", "The todo is pending again."),
+    "answer": Action("Answer", "The answer was saved. The todo is pending again."),
     "discard": Action("Discard", "The todo was discarded.", "The todo becomes a dead letter."),
     "release_quarantined": Action("Release from quarantine", "The todo was moved to its queue."),
     # Queues

@@ -1,25 +1,43 @@
-"""Live updates. A stream tells an open page that its data has changed, and the page then fetches itself again.
+"""Live updates. A stream sends an open page its new HTML whenever its data has changed.
 
-Nothing notifies the board, so claims do no work for it. Instead it asks once a second whether any transaction has
-written, and if so repeats the reads of the open pages. A stream therefore reveals nothing about other people's work.
+Nothing notifies the board, so claims do no work for it. Instead it reads each open page again once a second. All tabs
+in which a person has the same page open share that work. If the pages together would take more than LOAD_SHARE of the
+time, they are read less often, so that open boards cannot slow the queue down.
 """
 
 import asyncio
 import json
+import secrets
 import time
 from collections import Counter
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
-from typing import Any
+from dataclasses import dataclass, field
+from weakref import WeakValueDictionary
 
+from switchboard.board.sessions import csrf_token
+from switchboard.board.visit import Visit
 from switchboard.errors import ApiError
-from switchboard.operations import Caller, Json, Operations
+from switchboard.operations import Json, Operations
 from switchboard.server.listener import Listener
 
 MAX_STREAMS_PER_PERSON = 100
+LOAD_SHARE = 0.2
 REFRESH_SECONDS = 10  # also without a change: this updates "5 min ago" and keeps the connection open
+CSRF_PLACEHOLDER = secrets.token_hex(16)  # each stream puts the token of its own session there
 
-Load = Callable[[], Coroutine[Any, Any, Any]]
+Load = Callable[[Visit], Awaitable[Json]]
+Render = Callable[[Json], str]
+
+
+@dataclass
+class SharedPage:
+    lock: asyncio.Lock = field(default_factory=asyncio.Lock)
+    data: Json | None = None
+    event: str = ""
+    session_ids: frozenset[str] = frozenset()
+    load_at: float = 0
+    render_at: float = 0
 
 
 class LiveUpdates:
@@ -27,60 +45,46 @@ class LiveUpdates:
         self._operations = operations
         self._listener = listener
         self._streams: Counter[str] = Counter()
-        self._shared: dict[tuple[str, ...], asyncio.Task[Any]] = {}
-        self._second = 0
+        self._pages: WeakValueDictionary[tuple[str, str], SharedPage] = WeakValueDictionary()
 
-    async def register(self) -> Json:
-        query = "select jsonb_object_agg(name, o) from switchboard.operations o"
-        return dict(await self._once_a_second(("register",), lambda: self._operations.database.value(query)))
-
-    def forget_reads(self, caller: Caller) -> None:
-        self._shared = {key: task for key, task in self._shared.items() if key[0] != caller.id}
-
-    async def read(self, caller: Caller, operation: str, arguments: Json) -> Json:
-        """Like Operations.call, but one person's identical reads in the same second share one answer."""
-        # With the snapshot in the key, an answer is never older than the change that a stream has noticed.
-        key = caller.id, operation, json.dumps(arguments), await self._snapshot()
-        return dict(await self._once_a_second(key, lambda: self._operations.call(caller, operation, arguments)))
-
-    async def stream(self, caller: Caller, load_page: Load) -> AsyncIterator[str]:
+    async def stream(self, visit: Visit, load: Load, render: Render) -> AsyncIterator[str]:
         """Server-sent events. If the stream ends, the browser opens another one."""
-        if self._streams[caller.id] >= MAX_STREAMS_PER_PERSON:
+        person = visit.caller.id
+        if self._streams[person] >= MAX_STREAMS_PER_PERSON:
             return
-        self._streams[caller.id] += 1  # inside the generator: a response that never starts takes no slot
+        self._streams[person] += 1  # inside the generator: a response that never starts takes no slot
         try:
             with suppress(ApiError):
-                async for _ in self._changes(caller, load_page):
-                    yield "data: changed\n\n"
+                async for event in self._events(visit, load, render):
+                    yield event.replace(CSRF_PLACEHOLDER, csrf_token(visit.caller.credential))
         finally:
-            self._streams[caller.id] -= 1
+            self._streams[person] -= 1
 
-    async def _changes(self, caller: Caller, load_page: Load) -> AsyncIterator[None]:
-        last_snapshot, last_data, refresh_at = None, None, 0.0
+    async def _events(self, visit: Visit, load: Load, render: Render) -> AsyncIterator[str]:
+        page = self._pages.setdefault((visit.caller.id, str(visit.request.url)), SharedPage())
+        async with page.lock:  # the last event may be older than what this tab shows, so wait for a new one
+            sent, page.render_at = page.event, 0
+        checked = None
         while not self._listener.shutting_down:
-            snapshot, is_due = await self._snapshot(), time.monotonic() >= refresh_at
-            if is_due or snapshot != last_snapshot:
-                if not await self._is_signed_in(caller):
+            async with page.lock:
+                if time.monotonic() >= page.load_at:
+                    await self._update(page, visit, load, render)
+            # Authenticate again when one of the person's sessions has ended, and hourly to keep this one in use.
+            if (state := (page.session_ids, time.time() // 3600)) != checked:
+                if not await self._operations.authenticate(visit.caller.credential):
                     return
-                data = await load_page()
-                if is_due or data != last_data:
-                    yield
-                    refresh_at = time.monotonic() + REFRESH_SECONDS
-                last_snapshot, last_data = snapshot, data
-            await asyncio.sleep(1 - time.time() % 1)
+                checked = state
+            if page.event is not sent:
+                sent = page.event
+                yield sent
+            await asyncio.sleep(page.load_at - time.monotonic())
 
-    async def _snapshot(self) -> str:
-        """A text that changes whenever a transaction that wrote something ends."""
-        query = "select pg_current_snapshot()::text"
-        return str(await self._once_a_second(("snapshot",), lambda: self._operations.database.value(query)))
-
-    async def _is_signed_in(self, caller: Caller) -> bool:
-        key = "session", caller.credential
-        return await self._once_a_second(key, lambda: self._operations.authenticate(caller.credential)) is not None
-
-    async def _once_a_second(self, key: tuple[str, ...], load: Load) -> Any:
-        if self._second != int(time.time()):
-            self._second, self._shared = int(time.time()), {}
-        if key not in self._shared:
-            self._shared[key] = asyncio.create_task(load())
-        return await asyncio.shield(self._shared[key])  # a closed page must not cancel the read for the others
+    async def _update(self, page: SharedPage, visit: Visit, load: Load, render: Render) -> None:
+        started = time.monotonic()
+        data = await load(visit)
+        if data != page.data or started >= page.render_at:
+            page.session_ids = frozenset(session["id"] for session in (await visit.call("list_sessions"))["sessions"])
+            html = render(data | {"csrf_token": CSRF_PLACEHOLDER})
+            page.data, page.event, page.render_at = data, f"data: {json.dumps(html)}\n\n", started + REFRESH_SECONDS
+        pause = (time.monotonic() - started) * len(self._pages) / LOAD_SHARE
+        page.load_at = time.monotonic() + min(max(pause, 1), 5)

@@ -6,6 +6,7 @@ Live updates compare these variables, so they must not contain the current time.
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
+from switchboard.board import overview
 from switchboard.board.visit import Visit
 from switchboard.operations import Json
 
@@ -17,19 +18,13 @@ class Page:
     function: Callable[..., Awaitable[Json]]
 
     async def load(self, visit: Visit) -> Json:
-        """Every template also gets the operator's endpoints, and their slugs by id."""
+        """Every template also gets the operator's endpoints, their slugs by id, and the number of problems."""
         common = await visit.call("list_endpoints")
         slugs = {endpoint["id"]: endpoint["slug"] for endpoint in common["endpoints"]}
-        return common | {"slugs": slugs} | await self.function(visit, **visit.request.path_params)
-
-
-async def queues(visit: Visit) -> Json:
-    return await visit.call("list_queues")
-
-
-async def queue(visit: Visit, slug: str, name: str) -> Json:
-    budget = await visit.call("get_admission_policy", endpoint=slug, queue=name)
-    return budget | await visit.call("list_queues", endpoint=slug) | {"slug": slug, "name": name}
+        data = await self.function(visit, **visit.request.path_params)
+        if "problem_count" not in data:
+            common["problem_count"] = (await overview.top_problems(visit, max_age=5))["total"]
+        return common | {"slugs": slugs} | data
 
 
 async def todos(visit: Visit) -> Json:
@@ -85,8 +80,10 @@ async def sessions(visit: Visit) -> Json:
 
 
 PAGES = [
-    Page("/", "queues.html", queues),
-    Page("/queues/{slug}/{name}", "queue.html", queue),
+    Page("/", "overview.html", overview.overview),
+    Page("/problems", "problems.html", overview.problems),
+    Page("/queues", "queues.html", overview.queues),
+    Page("/queues/{slug}/{name}", "queue.html", overview.queue),
     Page("/todos", "todos.html", todos),
     Page("/todos/{id}", "todo.html", todo),
     Page("/endpoints", "endpoints.html", endpoints),

@@ -12,6 +12,7 @@ from jinja2 import Environment, PackageLoader
 from starlette.responses import HTMLResponse, RedirectResponse
 
 from switchboard.board.actions import ACTIONS
+from switchboard.board.charts import charts, duration, sparkline
 from switchboard.errors import CODES, HEADERS, ApiError
 from switchboard.operations import Json
 
@@ -33,6 +34,7 @@ class Renderer:
         )
         self._templates.globals.update(href=self.href, base_url=base_url, actions=ACTIONS)
         self._templates.filters.update(relative=relative_time, clock=clock_time, json=format_json, status=todo_status)
+        self._templates.filters.update(age=age, seconds_until=seconds_until, charts=charts, sparkline=sparkline)
         self._templates.tests.update(past=lambda timestamp: datetime.fromisoformat(timestamp) <= datetime.now(UTC))
 
     def href(self, /, *segments: str, **query: object) -> str:
@@ -54,13 +56,20 @@ class Renderer:
         return RedirectResponse(self._root + (path if is_local else "/"), 303, SECURITY_HEADERS)
 
 
+def seconds_until(timestamp: str) -> float:
+    return (datetime.fromisoformat(timestamp) - datetime.now(UTC)).total_seconds()
+
+
+def age(timestamp: str) -> str:
+    seconds = -seconds_until(timestamp)
+    return duration(seconds) if seconds >= 2 else "1 s"
+
+
 def relative_time(timestamp: str) -> str:
-    seconds = (datetime.fromisoformat(timestamp) - datetime.now(UTC)).total_seconds()
-    for unit, length in ("days", 86400), ("h", 3600), ("min", 60), ("s", 1):
-        if abs(seconds) >= 2 * length:
-            amount = f"{round(abs(seconds) / length)} {unit}"
-            return f"in {amount}" if seconds > 0 else f"{amount} ago"
-    return "now"
+    seconds = seconds_until(timestamp)
+    if abs(seconds) < 2:
+        return "now"
+    return f"in {duration(seconds)}" if seconds > 0 else f"{duration(-seconds)} ago"
 
 
 def clock_time(timestamp: str, zone: str = "UTC") -> str:

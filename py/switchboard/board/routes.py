@@ -11,6 +11,7 @@ from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
 from switchboard.board.actions import ACTIONS
+from switchboard.board.cache import Cache
 from switchboard.board.forms import parse_arguments, read_form
 from switchboard.board.live import LiveUpdates
 from switchboard.board.pages import PAGES, Page
@@ -41,6 +42,7 @@ class Board:
     def __init__(self, settings: Settings, operations: Operations, listener: Listener, limits: RateLimits) -> None:
         self._live = LiveUpdates(operations, listener)
         self._operations = operations
+        self._cache = Cache()
         self._limits = limits
         self._renderer = Renderer(settings.base_url)
         self._session = Cookie("session", settings.base_url)
@@ -74,8 +76,9 @@ class Board:
             self._limits.limit_failures(request)
             raise ApiError("unauthenticated", "The session has ended. Sign in again.")
         self._limits.limit_requests(caller.id)
-        run = self._live.read if is_live(request) else self._operations.call
-        return Visit(request, caller, run, await self._live.register())
+        query = "select jsonb_object_agg(name, o) from switchboard.operations o"
+        register = await self._cache.get("register", 10, lambda: self._operations.database.value(query))
+        return Visit(request, caller, self._operations, self._cache, register)
 
     async def _show(self, page: Page, visit: Visit) -> Response:
         context = await page.load(visit)
@@ -101,7 +104,6 @@ class Board:
         except ApiError as error:
             return self._render(visit, page.template, await page.load(visit) | {"submitted": form}, error)
 
-        self._live.forget_reads(visit.caller)
         if secrets := {label: answer[key] for key, label in SHOWN_ONCE.items() if answer.get(key)}:
             return self._render(visit, "secrets.html", {"action": action, "secrets": secrets, "answer": answer})
         response = self._renderer.redirect(path_and_query(visit.request))
@@ -109,7 +111,10 @@ class Board:
         return response
 
     async def _stream(self, page: Page, visit: Visit) -> Response:
-        events = self._live.stream(visit.caller, partial(page.load, visit))
+        def render(context: Json) -> str:
+            return str(self._render(visit, page.template, context | {"fragment": True}).body, "utf-8")
+
+        events = self._live.stream(visit, page.load, render)
         headers = SECURITY_HEADERS | {"X-Accel-Buffering": "no"}
         return StreamingResponse(events, headers=headers, media_type="text/event-stream")
 
@@ -118,7 +123,7 @@ class Board:
             "operator": visit.caller.name,
             "csrf_token": csrf_token(visit.caller.credential),
             "register": visit.register,
-            "path": visit.request.url.path,
+            "path": visit.request.url.path.removeprefix("/live"),
             "query": dict(visit.request.query_params),
         }
         return self._renderer.page(template, common | context, error)

@@ -1,28 +1,35 @@
 """What the function of a page is given."""
 
-from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 from starlette.requests import Request
 
+from switchboard.board.cache import Cache
 from switchboard.board.forms import parse_arguments
 from switchboard.errors import ApiError
-from switchboard.operations import Caller, Json
+from switchboard.operations import Caller, Json, Operations
 
 
 @dataclass(frozen=True)
 class Visit:
     request: Request
     caller: Caller
-    run: Callable[[Caller, str, Json], Awaitable[Json]]  # Operations.call or LiveUpdates.read
+    operations: Operations
+    cache: Cache
     register: Json  # the rows of switchboard.operations by name
 
     async def call(self, operation: str, /, **arguments: object) -> Json:
-        """Run an operation as the operator, and raise its error. Do not modify the answer: it may be shared."""
-        answer = await self.run(self.caller, operation, arguments)
+        """Run an operation as the operator, and raise its error."""
+        answer = await self.operations.call(self.caller, operation, arguments)
         if "error" in answer:
             raise ApiError(answer["error"]["code"], answer["error"]["message"])
         return answer
+
+    async def call_cached(self, seconds: float, operation: str, /, **arguments: object) -> Json:
+        """Like call, but a live update may get an answer that is this many seconds old. Do not modify it."""
+        max_age = seconds if self.request.url.path.startswith("/live/") else 0
+        key = f"{self.caller.id} {operation} {arguments}"
+        return await self.cache.get(key, max_age, lambda: self.call(operation, **arguments))
 
     async def call_with_query(self, operation: str, *names: str, **arguments: object) -> Json:
         """Like call, with the named parameters of the address as further arguments."""

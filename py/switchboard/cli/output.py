@@ -20,14 +20,18 @@ COLUMNS = {
     "attempts": "number outcome owner ended_at result progress",
     "audit": "created_at operation actor endpoint subject after id",
     "calls": "last_tried_at reason outcome tries error queue todo_id id",
+    "claims": "id owner title claimed_at lease_expires_at endpoint queue progress",
     "endpoints": "slug queues active connected expires_at last_seen_at id",
     "events": "id received_at event_type actor endpoint queue source_type bytes todo_id",
     "hooks": "id status url calls_pending endpoint failing_since queues",
+    "intervals": "start created claimed completed failed pending seconds_waited seconds_worked",
+    "problems": "kind endpoint queue summary since detail id",
     "questions": "id question choices endpoint queue title asked_at",
     "queues": "endpoint queue pending claimed retrying dead_letters budget_status scheduled blocked oldest_pending_at "
     "status used remaining in_flight max_in_flight next_eligible_at window_resets_at pause_reason",
     "refused_deliveries": "received_at reason webhook_id endpoint id",
     "self_feeding_queues": "endpoint queue count actor webhook_id",
+    "throughput": "endpoint queue completed",
     "todos": "id state title payload result queue endpoint attempt created_at owner next_retry_at available_at",
     "webhooks": "id endpoint queue source_type quarantine ignored created_at",
 }

@@ -1,5 +1,6 @@
 """An operator without JavaScript, who submits the forms that the pages contain."""
 
+import json
 from contextlib import contextmanager
 from urllib.parse import urlsplit
 
@@ -59,8 +60,8 @@ class Visitor(httpx2.Client):
 
     @contextmanager
     def watch(self, path):
-        """The events of a page's stream, after the first one, which comes at once."""
+        """The HTML in each event of a page's stream, after the first one."""
         with self.stream("GET", f"/live{path}") as response:
-            events = filter(None, response.iter_lines())
-            assert next(events) == "data: changed"
+            events = (json.loads(line.removeprefix("data:")) for line in response.iter_lines() if line)
+            assert "<main" in next(events)
             yield events

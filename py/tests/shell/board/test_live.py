@@ -5,7 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from shell.board.support import OPERATOR, Visitor, link_path, run
+from shell.board.support import OPERATOR, Visitor, link_path, parse, run
 from shell.support import http, wait_until
 from switchboard.board import live
 
@@ -19,15 +19,25 @@ def test_a_stream_reports_only_own_changes_and_ends_with_its_session(visitor, ad
     assert http.get(f"{base_url}/live/todos").status_code == 401
     with visitor.watch("/todos") as events, stranger.watch("/todos") as other_events:
         admin.create_todo("From plain SQL")
-        assert next(events) == "data: changed"
-        assert "From plain SQL" in visitor.get("/todos", headers={"X-Fragment": "1"}).text
-        assert "From plain SQL" not in stranger.get("/todos", headers={"X-Fragment": "1"}).text
+        assert any("From plain SQL" in html for html in events)
         for human in OPERATOR, "owner-of-other":
             run(admin, "revoke_sessions", human=human)
-        assert list(events) == list(other_events) == []
+        assert not any("From plain SQL" in html for html in other_events)
 
 
-def test_streams_share_reads_hold_no_connection_and_are_limited(admin, start_server, monkeypatch):
+def test_sessions_that_share_a_page_have_their_own_token_and_end_separately(visitor, admin, base_url):
+    second = Visitor.from_link(base_url + link_path(admin))
+    with visitor.watch("/") as events, second.watch("/") as second_events:
+        run(admin, "pause_queue", endpoint="agent", queue="work")
+        for client, stream in (visitor, events), (second, second_events):
+            assert parse(client.get("/")).select_one("[name=_csrf]")["value"] in next(stream)
+        second.press("/sessions", "Sign out")
+        run(admin, "pause_queue", endpoint="agent", queue="work", reason="Confidential")
+        assert any("Confidential" in html for html in events)
+        assert not any("Confidential" in html for html in second_events)
+
+
+def test_streams_share_reads_hold_no_connection_and_are_limited(admin, start_server, threads, monkeypatch):
     monkeypatch.setattr(live, "MAX_STREAMS_PER_PERSON", 20)
     base_url = start_server(pool_size=2)
     agent = admin.vend(base_url)
@@ -44,8 +54,7 @@ def test_streams_share_reads_hold_no_connection_and_are_limited(admin, start_ser
 
     started = time.monotonic()
     with ExitStack() as streams:
-        for _ in range(20):
-            streams.enter_context(visitor.watch("/health"))
+        list(threads.map(lambda _: streams.enter_context(visitor.watch("/health")), range(20)))
         assert admin.column("select last_value from reads")[0] <= time.monotonic() - started + 2
         assert agent.call("claim_next") == {"empty": True}
         assert not has_room()
@@ -57,6 +66,6 @@ def test_streams_end_at_shutdown_and_no_secret_is_logged(admin, start_process, t
     admin.vend(base_url)
     with Visitor.from_link(base_url + link_path(admin)).watch("/") as events:
         process.terminate()
-        assert list(events) == []
+        list(events)  # raises if the connection is cut instead
     process.wait(8)
     assert not any(word in (tmp_path / "server.log").read_text() for word in ("sbl_", "sbs_", "ERROR"))

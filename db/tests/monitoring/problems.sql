@@ -1,0 +1,44 @@
+-- What needs attention, and in which order.
+call set_up();
+create temp view problems as select * from jsonb_to_recordset(api('ada', 'list_problems')->'problems')
+    p (kind text, summary text, detail text, errors jsonb);
+
+select expect('maintenance that has never run is late', 'select kind from problems', 'maintenance_late');
+select outcome_of(format('select %I()', job)) is null from due_jobs() job;
+select add_todos('a b c asks slow ready unwanted');
+select api('ada', 'discard', '{}', id_of('unwanted'));
+select is_empty('table problems', 'fresh work and discarded todos need no attention');
+
+select api('ada', 'update_endpoint', '{"endpoint": "agent", "max_claim_seconds": 200}');
+select claim_next('agent', 'w', p_limit => 5);
+select create_todo('agent', 'inbox', 'next', p_after => array[id_of('a')]);
+select fail('agent', id_of(title), 'w', result::jsonb, p_retry => false)
+from (values ('a', '"full"'), ('b', '{"error": "timeout"}'), ('c', '"timeout"')) failures (title, result);
+select ask('agent', id_of('asks'), 'w', 'Merge?'), pause_queue('agent', 'reviews', null, 'deploy');
+select * from add_webhook('github') \gset
+select api('ada', 'update_webhook', '{"quarantine": true}', :'webhook');
+select receive_delivery(:'token', '{}', '{}'), refuse_delivery(:'token', 'bad_signature');
+select add_notify_hook(), add_todos('calls'), send_hook_calls('HTTP 500');
+select advance_clock('161 seconds');
+
+select expect('problems are ranked', 'select kind from problems',
+    'question; stalled; long_claim; dead_letters; blocked; hook_failing; deliveries_refused; quarantine; paused');
+select is(errors, '[{"error": "timeout", "count": 2}, {"error": "full", "count": 1}]', 'errors are grouped')
+from problems where kind = 'dead_letters';
+select expect_json('a queue has its own problems', api('ada', 'list_problems', '{"queue": "reviews"}'),
+    '{"total": 1, "problems": [{"detail": "deploy"}]}');
+
+select advance_clock('8 days'), claim('agent', id_of('calls'), 'w');
+select expect('old failures are left out, and a queue that is claimed from has a backlog',
+    $$ select kind from problems where kind in ('dead_letters', 'deliveries_refused', 'stalled', 'backlog') $$,
+    'backlog');
+select set_admission_policy('agent', 'inbox', '{"max_claims_per_window": 1, "window": {"period": "day"}}');
+select admit_claim('agent', 'inbox');
+select expect('a budget explains the backlog',
+    $$ select summary from problems where kind in ('backlog', 'window_exhausted') $$,
+    'The budget of 1 claim per day is used up');
+select aggregate_statistics(), clear_admission_policy('agent', 'inbox');
+select expect_json('the history remembers it',
+    api('ada', 'get_admission_policy', '{"endpoint": "agent", "queue": "inbox"}'), '{"windows": [{"used_up": true}]}');
+select revoke_endpoint('agent');
+select expect('a revoked endpoint has no problems', 'select kind from problems', 'maintenance_late');
