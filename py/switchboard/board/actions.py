@@ -8,6 +8,7 @@ class Action:
     label: str  # on the button
     done: str  # shown afterwards
     warning: str = ""  # if set, the operator has to confirm
+    next_path: str = ""  # where to go afterwards, if not back to the same page
 
 
 ACTIONS = {
@@ -32,9 +33,7 @@ ACTIONS = {
     # Endpoints
     "vend_endpoint": Action("Create endpoint", "The endpoint was created."),
     "update_endpoint": Action("Save settings", "The settings were saved."),
-    "rotate_credential": Action(
-        "Rotate credential", "The credential was replaced.", "The current credential stops working at once."
-    ),
+    "rotate_credential": Action("Rotate credential", "The credential was replaced."),
     "revoke_endpoint": Action(
         "Revoke endpoint",
         "The endpoint was revoked.",
@@ -43,18 +42,25 @@ ACTIONS = {
     # Incoming webhooks
     "create_webhook": Action("Create webhook", "The webhook was created."),
     "update_webhook": Action("Save webhook", "The webhook was changed."),
-    "rotate_webhook": Action(
-        "Rotate secret", "The secret was replaced.", "The current secret or URL stops working in 24 hours."
+    "rotate_webhook": Action("Rotate secret", "The secret was replaced."),
+    "delete_webhook": Action(
+        "Delete", "The webhook was deleted.", "Its URL stops working at once.", next_path="/webhooks"
     ),
-    "delete_webhook": Action("Delete", "The webhook was deleted.", "The URL of this webhook stops working at once."),
+    "add_webhook_route": Action("Add route", "The route was added."),
+    "remove_webhook_route": Action("Remove route", "The route was removed."),
     "replay_event": Action("Replay", "The delivery was replayed. If its todo was still live, no new one was created."),
     # Notify hooks
     "create_notify_hook": Action("Create notify hook", "The notify hook was created."),
     "rotate_notify_hook": Action(
         "Rotate secret", "The secret was replaced.", "Calls are signed with the current secret for 24 more hours."
     ),
-    "delete_notify_hook": Action("Delete", "The notify hook was deleted.", "This hook will no longer be called."),
-    # Sessions
+    "delete_notify_hook": Action(
+        "Delete", "The notify hook was deleted.", "This hook will no longer be called.", next_path="/hooks"
+    ),
+    "test_notify_hook": Action("Send test call", "The test call was queued. Its outcome appears under Calls."),
+    # Sessions and tokens
+    "create_token": Action("Create token", "The token was created."),
+    "revoke_token": Action("Revoke token", "The token was revoked.", "Scripts and sessions that use it lose access."),
     "revoke_session": Action("End session", "The session has ended."),
     "revoke_sessions": Action(
         "Sign out everywhere", "Your earlier sessions have ended.", "All of your sessions end, including this one."

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from switchboard.board import overview
 from switchboard.board.visit import Visit
+from switchboard.errors import ApiError
 from switchboard.operations import Json
 
 
@@ -44,11 +45,33 @@ async def endpoint(visit: Visit, slug: str) -> Json:
         await visit.call("get_endpoint", endpoint=slug)
         | await visit.call("list_webhooks", endpoint=slug)
         | await visit.call("list_notify_hooks", endpoint=slug)
+        | await visit.call("list_todos", endpoint=slug, state="claimed", limit=10)
     )
+
+
+async def endpoint_settings(visit: Visit, slug: str) -> Json:
+    return await visit.call("get_endpoint", endpoint=slug)
 
 
 async def webhooks(visit: Visit) -> Json:
     return await visit.call("list_webhooks")
+
+
+async def webhook(visit: Visit, id: str) -> Json:
+    answer = await visit.call("get_webhook", id=id)
+    receiving = [row["endpoint"] for row in (answer["webhook"], *answer["routes"])]
+    candidates = await endpoints_with_queue(visit, answer["webhook"]["queue"])
+    return (
+        answer
+        | await visit.call("list_events", webhook=id, limit=10)
+        | await visit.call("list_refused_deliveries", webhook=id, limit=3)
+        | {"targets": [slug for slug in candidates if slug not in receiving]}
+    )
+
+
+async def endpoints_with_queue(visit: Visit, name: str) -> list[str]:
+    answer = await visit.call("list_endpoints")
+    return [row["slug"] for row in answer["endpoints"] if row["active"] and name in row["queues"]]
 
 
 async def deliveries(visit: Visit) -> Json:
@@ -56,15 +79,31 @@ async def deliveries(visit: Visit) -> Json:
 
 
 async def refused_deliveries(visit: Visit) -> Json:
-    return await visit.call_with_query("list_refused_deliveries", "endpoint", "before")
+    refused = await visit.call_with_query("list_refused_deliveries", "endpoint", "webhook", "before")
+    return refused | await visit.call("list_webhooks")
+
+
+async def quarantine(visit: Visit) -> Json:
+    return await visit.call_with_query(
+        "list_todos", "endpoint", "before", queue="quarantine", state="pending", limit=25
+    )
 
 
 async def delivery(visit: Visit, id: str) -> Json:
-    return await visit.call_with_query("read_event", "offset", id=id) | await visit.call("get_event", id=id)
+    answer = await visit.call_with_query("read_event", "offset", id=id) | await visit.call("get_event", id=id)
+    targets = await endpoints_with_queue(visit, answer["event"]["queue"])
+    return answer | await visit.call("list_webhooks") | {"targets": targets}
 
 
 async def hooks(visit: Visit) -> Json:
     return await visit.call("list_notify_hooks")
+
+
+async def hook(visit: Visit, id: str) -> Json:
+    for row in (await visit.call("list_notify_hooks"))["hooks"]:
+        if row["id"] == id:
+            return {"hook": row} | await visit.call_with_query("list_hook_calls", "before", id=id)
+    raise ApiError("not_found", "You have no notify hook with this id.")
 
 
 async def audit(visit: Visit) -> Json:
@@ -76,7 +115,7 @@ async def health(visit: Visit) -> Json:
 
 
 async def sessions(visit: Visit) -> Json:
-    return await visit.call("list_sessions")
+    return await visit.call("list_sessions") | await visit.call("list_tokens")
 
 
 PAGES = [
@@ -88,11 +127,15 @@ PAGES = [
     Page("/todos/{id}", "todo.html", todo),
     Page("/endpoints", "endpoints.html", endpoints),
     Page("/endpoints/{slug}", "endpoint.html", endpoint),
+    Page("/endpoints/{slug}/settings", "endpoint_settings.html", endpoint_settings),
     Page("/webhooks", "webhooks.html", webhooks),
+    Page("/webhooks/{id}", "webhook.html", webhook),
     Page("/deliveries", "deliveries.html", deliveries),
     Page("/deliveries/refused", "refused_deliveries.html", refused_deliveries),
+    Page("/deliveries/quarantine", "quarantine.html", quarantine),
     Page("/deliveries/{id}", "delivery.html", delivery),
     Page("/hooks", "hooks.html", hooks),
+    Page("/hooks/{id}", "hook.html", hook),
     Page("/audit", "audit.html", audit),
     Page("/health", "health.html", health),
     Page("/sessions", "sessions.html", sessions),

@@ -11,6 +11,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from jinja2 import Environment, PackageLoader
 from starlette.responses import HTMLResponse, RedirectResponse
 
+from switchboard.board import audit
 from switchboard.board.actions import ACTIONS
 from switchboard.board.charts import charts, duration, sparkline
 from switchboard.errors import CODES, HEADERS, ApiError
@@ -35,6 +36,7 @@ class Renderer:
         self._templates.globals.update(href=self.href, base_url=base_url, actions=ACTIONS)
         self._templates.filters.update(relative=relative_time, clock=clock_time, json=format_json, status=todo_status)
         self._templates.filters.update(age=age, seconds_until=seconds_until, charts=charts, sparkline=sparkline)
+        self._templates.filters.update(audit_sentence=audit.describe, audit_changes=audit.list_changes)
         self._templates.tests.update(past=lambda timestamp: datetime.fromisoformat(timestamp) <= datetime.now(UTC))
 
     def href(self, /, *segments: str, **query: object) -> str:

@@ -5,7 +5,7 @@ from functools import partial
 from urllib.parse import urlencode
 
 from starlette.requests import Request
-from starlette.responses import Response, StreamingResponse
+from starlette.responses import RedirectResponse, Response, StreamingResponse
 from starlette.routing import BaseRoute, Mount, Route
 from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
@@ -26,7 +26,7 @@ from switchboard.server.limits import RateLimits
 from switchboard.server.listener import Listener
 
 # An answer with one of these keys is shown on a page of its own, because it cannot be read again.
-SHOWN_ONCE = {"url": "URL", "credential": "Credential", "signing_secret": "Signing secret"}
+SHOWN_ONCE = {"url": "URL", "credential": "Credential", "signing_secret": "Signing secret", "token": "Operator token"}
 
 Handler = Callable[[Page, Visit], Awaitable[Response]]
 
@@ -57,7 +57,11 @@ class Board:
                 Route(page.path, partial(self._handle, self._submit, page), methods=["POST"]),
                 Route(f"/live{page.path}", partial(self._handle, self._stream, page)),
             ]
-        return routes
+        return [*routes, Route("/{path:path}/", self._remove_trailing_slash, methods=["GET", "POST"])]
+
+    async def _remove_trailing_slash(self, request: Request) -> Response:
+        address = f"{self._renderer.href(request.path_params['path'])}?{request.query_params}"
+        return RedirectResponse(address.removesuffix("?"))
 
     async def _handle(self, handler: Handler, page: Page, request: Request) -> Response:
         context: Json = {}
@@ -104,9 +108,9 @@ class Board:
         except ApiError as error:
             return self._render(visit, page.template, await page.load(visit) | {"submitted": form}, error)
 
-        if secrets := {label: answer[key] for key, label in SHOWN_ONCE.items() if answer.get(key)}:
+        if secrets := {key: label for key, label in SHOWN_ONCE.items() if answer.get(key)}:
             return self._render(visit, "secrets.html", {"action": action, "secrets": secrets, "answer": answer})
-        response = self._renderer.redirect(path_and_query(visit.request))
+        response = self._renderer.redirect(action.next_path or path_and_query(visit.request))
         self._notice.set(response, operation, seconds=10)
         return response
 

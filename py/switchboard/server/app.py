@@ -54,7 +54,7 @@ def create_app(settings: Settings, listener: Listener) -> Starlette:
             for task in background:
                 await stop_task(task)
 
-    return Starlette(
+    app = Starlette(
         routes=[
             Route("/mcp/{slug}", mcp, methods=["GET", "POST"]),
             Route("/api/{path:any_path}", RestApi(operations, listener, limits)),
@@ -66,6 +66,8 @@ def create_app(settings: Settings, listener: Listener) -> Starlette:
         exception_handlers={ApiError: report_error},
         lifespan=lifespan,
     )
+    app.router.redirect_slashes = False  # it would lose the path of the public URL; the board has a route for this
+    return app
 
 
 async def stop_task(task: asyncio.Task[None]) -> None:

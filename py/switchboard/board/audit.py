@@ -1,0 +1,106 @@
+"""Describes the entries of the audit log in words."""
+
+from collections.abc import Iterator
+from typing import Any
+
+from switchboard.operations import Json
+
+# {0} is the subject of the entry. The id of a webhook is cut to 8 characters, as on the other pages.
+SENTENCES = {
+    "heartbeat": "extended the lease of todo {0}",
+    "complete": "completed todo {0}",
+    "fail": "failed todo {0}",
+    "release": "released todo {0}",
+    "discard": "discarded todo {0}",
+    "move_todo": "moved todo {0}",
+    "release_quarantined": "released todo {0} from quarantine",
+    "pause_queue": "paused the queue {0}",
+    "resume_queue": "resumed the queue {0}",
+    "set_admission_policy": "set the budget of {0}",
+    "clear_admission_policy": "removed the budget of {0}",
+    "vend_endpoint": "created the endpoint",
+    "update_endpoint": "changed the endpoint",
+    "rotate_credential": "rotated the credential",
+    "revoke_endpoint": "revoked the endpoint",
+    "bind_login": "bound a database login",
+    "unbind_login": "unbound a database login",
+    "create_webhook": "created webhook {0:.8}",
+    "update_webhook": "changed webhook {0:.8}",
+    "rotate_webhook": "rotated the secret of webhook {0:.8}",
+    "delete_webhook": "deleted webhook {0:.8}",
+    "add_webhook_route": "added a route to webhook {0:.8}",
+    "remove_webhook_route": "removed a route from webhook {0:.8}",
+    "replay_event": "replayed delivery {0}",
+    "create_notify_hook": "created notify hook {0:.8}",
+    "rotate_notify_hook": "rotated the secret of notify hook {0:.8}",
+    "delete_notify_hook": "deleted notify hook {0:.8}",
+    "create_token": "created an operator token",
+    "revoke_token": "revoked an operator token",
+    "create_sign_in_link": "created a sign-in link",
+    "revoke_session": "ended a session",
+    "revoke_sessions": "ended all sessions",
+    "add_identity": "added an OpenID Connect account",
+    "remove_identity": "removed an OpenID Connect account",
+}
+LABELS = {
+    "operations": "Permissions",
+    "lease_ttl_seconds": "Lease in seconds",
+    "max_claim_seconds": "Longest claim in seconds",
+    "max_in_flight": "Claimed at the same time",
+    "max_claims_per_window": "Claims per window",
+    "tz": "Time zone",
+    "source_type": "Sender",
+    "url": "URL",
+}
+# Of an object that was created or deleted, only these fields are shown.
+MAIN_FIELDS = {"queue", "queues", "source_type", "url", "issuer", "account"}
+
+
+def describe(entry: Json) -> str:
+    return SENTENCES.get(entry["operation"], "ran {1} {0}").format(entry["subject"] or "", entry["operation"]).strip()
+
+
+def list_changes(entry: Json, slugs: dict[str, str]) -> Iterator[str]:
+    before, after = entry["before"], entry["after"]
+    if entry["operation"].endswith("_webhook_route"):
+        before, after = ({"routes": [slugs.get(id, id) for id in ids]} for ids in (before, after))
+    elif entry["operation"] == "update_webhook":  # records only the arguments
+        after = before | after
+    before, after = flatten(before or {}), flatten(after or {})
+    fields = before | after
+    for name, value in fields.items():
+        label = LABELS.get(name, name.replace("_", " ").capitalize())
+        if before.get(name) == after.get(name):
+            continue
+        if before and after:
+            yield f"{label}: {describe_change(before.get(name), after.get(name))}"
+        elif "id" not in fields or name in MAIN_FIELDS:
+            yield f"{label}: {format_value(value)}"
+
+
+def flatten(values: Json) -> Json:
+    fields: Json = {}
+    for name, value in values.items():
+        fields |= flatten(value) if isinstance(value, dict) else {name: value}
+    return fields
+
+
+def describe_change(old: Any, new: Any) -> str:
+    if not (isinstance(old, list) and isinstance(new, list)):
+        return f"from {format_value(old)} to {format_value(new)}"
+    changes = [f"added {item}" for item in new if item not in old]
+    changes += [f"removed {item}" for item in old if item not in new]
+    return ", ".join(changes) or "reordered"
+
+
+def format_value(value: Any) -> str:
+    match value:
+        case None:
+            return "none"
+        case "infinity":
+            return "further notice"
+        case bool():
+            return "on" if value else "off"
+        case list():
+            return ", ".join(map(str, value))
+    return str(value)
