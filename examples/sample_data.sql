@@ -54,7 +54,7 @@ begin
     for n in 1..6 loop
         update webhooks set quarantine = n > 4 where source_type = 'generic';
         perform receive_delivery(v_token, jsonb_build_object(
-            'type', 'ticket.opened', 'number', 500 + n, 'subject', v_titles->'tickets'->(n % 3))::text::bytea,
+            'type', 'ticket.opened', 'subject', 'A question about order ' || 7300 + 17 * n)::text::bytea,
             jsonb_build_object('content-type', 'application/json', 'x-delivery-id', 'ticket-' || 500 + n));
     end loop;
     perform refuse_delivery(v_token, 'invalid_token');

@@ -51,9 +51,12 @@ $$;
 
 
 create or replace function switchboard_private.op_update_webhook(p_request request) returns jsonb
-language sql
+language plpgsql
 as $$
-    select write_audit(p_request, p_request.id::text, webhook_json(lock_webhook(p_request)), p_request.arguments);
+declare
+    v_old webhooks := lock_webhook(p_request);
+    v_new webhooks;
+begin
     update webhooks w
     set quarantine    = coalesce((p_request.arguments->'quarantine')::boolean, w.quarantine),
         dedupe_hours  = coalesce((p_request.arguments->'dedupe_hours')::integer, w.dedupe_hours),
@@ -61,8 +64,10 @@ as $$
         ignore_events = ignore_rules(p_request, 'ignore_events', w.ignore_events),
         ignore_fields = ignore_rules(p_request, 'ignore_fields', w.ignore_fields)
     where w.endpoint_id = (p_request.endpoint).id and w.id = p_request.id
-    returning jsonb_build_object('webhook', webhook_json(w));
-$$;
+    returning * into v_new;
+    perform write_audit(p_request, v_new.id::text, webhook_json(v_old), webhook_json(v_new));
+    return jsonb_build_object('webhook', webhook_json(v_new));
+end $$;
 
 
 -- A sender that signs gets a new secret. For the others the URL is the secret, so they get a new URL.

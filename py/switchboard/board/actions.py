@@ -41,7 +41,7 @@ ACTIONS = {
     ),
     # Incoming webhooks
     "create_webhook": Action("Create webhook", "The webhook was created."),
-    "update_webhook": Action("Save webhook", "The webhook was changed."),
+    "update_webhook": Action("Save rules", "The webhook was changed."),
     "rotate_webhook": Action("Rotate secret", "The secret was replaced."),
     "delete_webhook": Action(
         "Delete", "The webhook was deleted.", "Its URL stops working at once.", next_path="/webhooks"

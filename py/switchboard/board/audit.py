@@ -64,8 +64,6 @@ def list_changes(entry: Json, slugs: dict[str, str]) -> Iterator[str]:
     before, after = entry["before"], entry["after"]
     if entry["operation"].endswith("_webhook_route"):
         before, after = ({"routes": [slugs.get(id, id) for id in ids]} for ids in (before, after))
-    elif entry["operation"] == "update_webhook":  # records only the arguments
-        after = before | after
     before, after = flatten(before or {}), flatten(after or {})
     fields = before | after
     for name, value in fields.items():

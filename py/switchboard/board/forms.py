@@ -31,10 +31,16 @@ def parse_arguments(form: QueryParams, schema: Json, prefix: str = "") -> Json:
             if all(required in nested for required in rules.get("required", [])):
                 arguments[name] = nested
         elif values and rules["type"] == "array":
-            arguments[name] = " ".join(values).replace(",", " ").split()
+            arguments[name] = parse_list(rules["items"], "\n".join(values))
         elif values:
             arguments[name] = parse_value(name, rules, values[-1])  # a checkbox follows a hidden "false"
     return arguments
+
+
+def parse_list(item_rules: Json, text: str) -> list[str]:
+    """Names are separated by commas or spaces. Free text, which has a maxLength, is given as one item per line."""
+    items = text.splitlines() if "maxLength" in item_rules else text.replace(",", " ").split()
+    return [item.strip() for item in items if item.strip()]
 
 
 def parse_value(name: str, rules: Json, text: str) -> Any:

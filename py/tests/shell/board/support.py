@@ -23,6 +23,14 @@ def parse(response):
     return BeautifulSoup(response.text, "html.parser")
 
 
+def rows(response):
+    return [" ".join(row.text.split()) for row in parse(response).select("tbody tr")]
+
+
+def secrets(response):
+    return [element.text for element in parse(response).select(".secret")]
+
+
 def form_values(form):
     """What a browser would submit."""
     values = {}

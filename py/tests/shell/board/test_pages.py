@@ -5,14 +5,10 @@ import uuid
 from starlette.routing import compile_path
 
 from shell.board.support import Visitor, form_values, link_path, parse, run
-from shell.support import Agent, Sender, http, lease
+from shell.support import http
 from switchboard.board.pages import PAGES
 
 HOSTILE = '"><marquee>\u202e'
-
-
-def secrets(response):
-    return [element.text for element in parse(response).select(".secret")]
 
 
 def test_all_pages_are_linked_escaped_and_private(visitor, admin, agent, base_url):
@@ -22,6 +18,8 @@ def test_all_pages_are_linked_escaped_and_private(visitor, admin, agent, base_ur
     todo = agent.call("claim", id=admin.create_todo(HOSTILE, {HOSTILE: 1}))["todo"]
     run(admin, "fail", id=todo["id"], force=True, result=HOSTILE)
     run(admin, "pause_queue", endpoint="agent", queue="work", reason=HOSTILE)
+    run(admin, "create_notify_hook", endpoint="agent", url="https://a.example/<marquee>")
+    run(admin, "update_webhook", id=sender.webhook_id, ignore_actors=[HOSTILE])
     admin.vend(base_url, "other")
     stranger = Visitor.from_link(base_url + link_path(admin, "owner-of-other"))
 
@@ -74,7 +72,7 @@ def test_the_budget_editor_keeps_refused_input(visitor, admin, agent):
     visitor.press(refused, "Save budget", **{"policy.window.tz": "Asia/Tokyo"})
     agent.call("claim", id=admin.create_todo())
     text = visitor.get(path).text
-    assert all(part in text for part in ["budget used up", "1 of 1", "00:00:00 JST", "operator:owner-of-agent"])
+    assert all(part in text for part in ["budget used up", "1 of 1", "00:00:00 JST", "set the budget of work"])
 
     visitor.press(path, "Save budget", **dict.fromkeys(typed, ""), **{"policy.max_in_flight": "0"})
     assert admin.column("select policy from switchboard.admission_status('agent')") == [{"max_in_flight": 0}]
@@ -84,41 +82,6 @@ def test_the_budget_editor_keeps_refused_input(visitor, admin, agent):
     assert agent.call("admission_status") == {"queues": []}
 
 
-def test_an_endpoint_is_created_changed_rotated_and_revoked(visitor):
-    url, credential, _ = secrets(visitor.press("/endpoints", "Create endpoint", slug="new", queues="a, b"))
-    agent, path = Agent(url, credential), "/endpoints/new"
-    assert agent.call("claim_next", queues=["b"]) == {"empty": True}
-    assert credential not in visitor.press(path, "Save settings", operations=["none", "list_todos"]).text
-    assert agent.call("claim_next")["error"]["code"] == "forbidden"
-    agent.credential = secrets(visitor.confirm(path, "Rotate credential"))[1]
-    question = visitor.press(path, "Revoke endpoint")
-    assert agent.send("tools/list").status_code == 200
-    visitor.press(question, "Revoke endpoint")
-    assert agent.send("tools/list").status_code == 401
-
-
-def test_a_delivery_is_quarantined_released_and_replayed(visitor, admin, agent):
-    sender = Sender(*secrets(visitor.press("/webhooks", "Create webhook", queue="work")))
-    [sender.secret] = secrets(visitor.confirm("/webhooks", "Rotate secret"))
-    visitor.press("/webhooks", "Quarantine")
-    [todo] = sender.deliver().json()["todos"]
-    assert agent.call("claim_next")["empty"]
-    visitor.press(f"/todos/{todo['id']}", "Release from quarantine")
-    todo = agent.call("claim_next")["todo"]
-    agent.call("complete", **lease(todo))
-    visitor.press(f"/deliveries/{todo['event_id']}", "Replay")
-    assert admin.states() == ["done", "pending"]
-    visitor.confirm("/webhooks", "Delete")
-    assert sender.deliver().status_code == 404
-
-
-def test_a_notify_hook_is_created_rotated_and_deleted(visitor):
-    [first] = secrets(visitor.press("/hooks", "Create notify hook", url="https://hooks.example/ready"))
-    [second] = secrets(visitor.confirm("/hooks", "Rotate secret"))
-    assert first != second
-    assert "No notify hooks." in visitor.confirm("/hooks", "Delete").text
-
-
 def test_forms_and_rest_need_the_csrf_token_and_the_origin(visitor, admin, base_url):
     path = f"/todos/{admin.create_todo()}"
     values = form_values(parse(visitor.get(path)).main.form)
@@ -126,7 +89,7 @@ def test_forms_and_rest_need_the_csrf_token_and_the_origin(visitor, admin, base_
     refused = [
         visitor.post(f"/api/v1{path}/claim"),
         visitor.post(path, data=values | {"_csrf": "é"}),
-        visitor.post(path, data=values | {"_operation": "create_token"}),
+        visitor.post(path, data=values | {"_operation": "whoami"}),
         visitor.post(path, data=values, headers={"Origin": "http://127.0.0.1:1"}),
         Visitor.from_link(base_url + link_path(admin)).post(path, data=values),
         visitor.post("/sign-out"),

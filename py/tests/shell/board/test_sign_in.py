@@ -52,6 +52,13 @@ def test_behind_an_https_proxy_that_removes_a_path(admin, agent, start_server):
     elements = parse(proxy.get("/", headers={"Cookie": cookie})).select(":not(.skip)")
     addresses = [tag[name] for tag in elements for name in ("href", "src", "action", "data-stream") if tag.get(name)]
     assert {address.split("/")[1] for address in addresses} == {"queue"}
+    assert proxy.get("/todos/?state=done", follow_redirects=False).headers["Location"] == "/queue/todos?state=done"
+
+
+def test_a_trailing_slash_never_leads_to_another_host(visitor, base_url):
+    for path in "//evil.example/", "/%5Cevil.example/", "/%09/evil.example/":
+        location = visitor.get(base_url + path, follow_redirects=False).headers["Location"]
+        assert location in ("/evil.example", "/%5Cevil.example", "/%09/evil.example")
 
 
 class ProviderHandler(BaseHTTPRequestHandler):
