@@ -24,7 +24,7 @@ def parse(response):
 
 
 def rows(response):
-    return [" ".join(row.text.split()) for row in parse(response).select("tbody tr")]
+    return [" ".join(row.get_text(" ").split()) for row in parse(response).select("tbody tr")]
 
 
 def secrets(response):
