@@ -61,8 +61,11 @@ begin
     from unnest(v_todos) with ordinality t
     where t.id = v_ids[t.ordinality]
     group by t.queue;
-    perform add_dependencies(v_endpoint, t.id, v_ids[t.ordinality], t.after)
-    from unnest(v_todos) with ordinality t where t.after is not null;
+    if exists (select from unnest(v_todos) t where t.after is not null) then
+        perform lock_dependencies(v_endpoint, array(select unnest(t.after) from unnest(v_todos) t));  -- all at once
+        perform add_dependencies(v_endpoint, t.id, v_ids[t.ordinality], t.after)
+        from unnest(v_todos) with ordinality t where t.after is not null;
+    end if;
 
     return query select v_ids[t.ordinality], t.id = v_ids[t.ordinality] from unnest(v_todos) with ordinality t;
 end $$;

@@ -12,6 +12,7 @@ language plpgsql
 as $$
 declare
     v_rows tid[];
+    v_done uuid[];
 begin
     if cardinality(p_after) > 1000 then
         perform raise_invalid('after', 'must have at most 1,000 ids');
@@ -21,21 +22,52 @@ begin
         return;
     end if;
 
-    v_rows := array(
-        select t.ctid from todos t
-        where t.id = any (p_after)
-          and (select e.human_id from endpoints e where e.id = t.endpoint_id) = p_endpoint.human_id
-        order by t.id for no key update);
-    if cardinality(v_rows) < cardinality(p_after) then
+    perform lock_dependencies(p_endpoint, p_after);
+    select coalesce(array_agg(t.row_id) filter (where not t.is_done), '{}'),
+           coalesce(array_agg(t.id) filter (where t.is_done), '{}')
+    into v_rows, v_done from todos_of_same_person(p_endpoint, p_after) t;
+    if cardinality(v_rows) + cardinality(v_done) < cardinality(p_after) then
         perform raise_error('not_found', 'a todo in after was not found; check the ids', '{"field": "after"}');
-    elsif exists (select from todos t
-                  where t.ctid = any (v_rows) and t.status <> 'done' and cardinality(t.dependents) >= 1000) then
+    elsif exists (select from todos t where t.ctid = any (v_rows) and cardinality(t.dependents) >= 1000) then
         perform raise_error('limit_exceeded', 'at most 1,000 todos can wait for one todo; create the others later');
     end if;
-    update todos t set dependents = t.dependents || p_new_id where t.ctid = any (v_rows) and t.status <> 'done';
-    perform unblock_todos(array[p_new_id],
-                          array(select t.id from todos t where t.ctid = any (v_rows) and t.status = 'done'));
+    update todos t set dependents = t.dependents || p_new_id where t.ctid = any (v_rows);
+    perform unblock_todos(array[p_new_id], v_done);
 end $$;
+
+
+-- Locks those of the todos that are not done. It never waits for one lock while it holds another: complete_batch locks
+-- its own todos before their dependents, so locking in id order could deadlock.
+create or replace function switchboard_private.lock_dependencies(p_endpoint endpoints, p_ids uuid[]) returns void
+language plpgsql
+as $$
+declare
+    v_busy_id uuid;
+begin
+    loop
+        begin
+            perform from todos t where t.id = v_busy_id for no key update;
+            for v_busy_id in select t.id from todos_of_same_person(p_endpoint, p_ids) t where not t.is_done loop
+                perform from todos t where t.id = v_busy_id for no key update skip locked;
+                if not found then
+                    raise object_in_use;
+                end if;
+            end loop;
+            return;
+        exception when object_in_use then
+            null;  -- this has released the locks; the next round first waits for the busy todo
+        end;
+    end loop;
+end $$;
+
+
+create or replace function switchboard_private.todos_of_same_person(p_endpoint endpoints, p_ids uuid[])
+returns table (row_id tid, id uuid, is_done boolean)
+language sql stable
+as $$
+    select t.ctid, t.id, t.status = 'done' from todos t
+    where t.id = any (p_ids) and (select e.human_id from endpoints e where e.id = t.endpoint_id) = p_endpoint.human_id
+$$;
 
 
 -- Removes p_done from what blocks these todos. Those that have nothing left become pending or scheduled.

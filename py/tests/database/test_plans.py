@@ -181,6 +181,14 @@ def call_everything(db: Session, credential: str, token: str) -> dict[str, int]:
                 check(f"{function}('agent', %s, 'agent', p_lease_token => %s)", *todo.values())
         for function in "get_todo", "todo_history", "retry":
             check(f"{function}('agent', %s)", todo["id"])
+        awaited = claimed()["id"]
+        check("ask('agent', %s, 'agent', 'Merge?')", awaited)
+        check("answer('agent', %s, 'Yes')", awaited)
+        check("run('move_todo', %s)", Jsonb({"id": awaited, "queue": "q1"}))
+        for call in "complete('agent', %s, 'agent') awaited", "complete_batch('agent', 'agent', array[%s::uuid])":
+            awaited = claimed()["id"]
+            check("create_todo('agent', 'q0', 'Last', p_after => %s)", [awaited])
+            check(call, awaited)
         check("list_todos('agent', p_state => 'done', p_limit => 5)")
         check_operation("claim", id=todo["id"])
         check_operation("get_todo", id=todo["id"], field="result")

@@ -208,3 +208,38 @@ def test_a_claim_waits_a_second_at_most_for_all_locked_budgets(db: Session, conn
             waits.update(db.column("select waitstart from pg_locks where pid = %s", worker.info.backend_pid))
     assert claim.result() == []
     assert 1 <= len(waits - {None}) <= 10
+
+
+@pytest.mark.slow
+def test_a_random_graph_of_dependencies_is_completed_in_order(db: Session, connect: Connect) -> None:
+    created = db.create_todos(10)
+
+    def create(session: Session, count: int) -> None:
+        lists = [[str(todo) for todo in random.sample(created[-40:], random.randint(0, 4))] for _ in range(count)]
+        batch = [{"queue": "inbox", "title": "Work", "after": after} for after in lists]
+        created.extend(session.column("select id from create_todos('agent', %s)", Jsonb(batch)))
+
+    def complete(session: Session, count: int) -> list:
+        claimed = session.column("select id from claim_next('agent', 'worker', p_limit => %s)", count)
+        if len(claimed) == 1:
+            session.rows("select complete('agent', %s, 'worker')", claimed[0])
+        else:
+            session.rows("select complete_batch('agent', 'worker', %s)", claimed)
+        return claimed
+
+    def work(session: Session) -> list:
+        completed = []
+        for count in [1, 4] * 25:
+            create(session, count)
+            completed += complete(session, 2 * count - 1)
+        return completed
+
+    completed = race([connect() for _ in range(12)], work)
+    db.rows("select refresh_scan_hints()")
+    while rest := complete(db, 1000):
+        completed += rest
+    assert sorted(completed) == sorted(created)
+    assert not db.rows("""
+        select t.id from switchboard_private.todos t
+        join switchboard_private.todos earlier on earlier.id = any (t.after)
+        where t.claimed_at < earlier.finished_at""")
