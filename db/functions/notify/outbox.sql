@@ -186,7 +186,8 @@ begin
     elsif p_call.reason = 'test' then
         null;  -- always sent
     elsif (case p_call.reason when 'question' then (as_todo(v_todo)).blocked_on = 'answer'
-                else v_todo.status = 'pending' and has_room(p_endpoint, p_call.queue) end) is not true then
+                else v_todo.status = 'pending' and v_todo.queue = p_call.queue
+                     and has_room(p_endpoint, p_call.queue) end) is not true then
         perform end_hook_call(p_call, 'skipped');
         return null;
     elsif p_hook.disabled_until is not null then  -- only one call an hour

@@ -45,3 +45,8 @@ select is(reopen_admission(), 0, 'an exhausted window stays closed');
 select advance_clock('1 hour'), sweep_stalled();
 select is(array[reopen_admission(), reopen_admission(), sweep_stalled()], '{1,0,0}', 'a new window reopens once');
 select is(send_hook_calls(), 'reopened 6', 'with one call and no nudge');
+
+select create_endpoint('mover', '{inbox,paused}'), add_notify_hook('mover'), pause_queue('mover', 'paused'),
+       send_hook_calls(), add_todos('moved', 'inbox', 'mover');
+select api('ada', 'move_todo', '{"queue": "paused"}', id_of('moved'));
+select is(send_hook_calls(), '', 'a call is skipped if its todo has left the queue');
