@@ -30,7 +30,8 @@ declare
     v_todo     switchboard.todo;
 begin
     update todos t
-    set due_at = least(v_now + v_lease, t.claimed_at + v_endpoint.max_claim_seconds * interval '1 second'),
+    set due_at = least(greatest(v_now + v_lease, case when p_lease_ttl_seconds is null then t.due_at end),
+                       t.claimed_at + v_endpoint.max_claim_seconds * interval '1 second'),
         progress = coalesce(shorten(nullif(p_progress, ''), 1000), t.progress)
     where t.endpoint_id = v_endpoint.id and t.id = p_id and is_claimed_by(t, p_owner, p_lease_token)
     returning (as_todo(t)).* into v_todo;
@@ -44,6 +45,7 @@ end $$;
 
 comment on function switchboard.heartbeat is
 'Renews your lease for p_lease_ttl_seconds from now (as in claim_next) and returns the todo.
+Without p_lease_ttl_seconds, a lease that already ends later is kept.
 A claim cannot last longer than the endpoint''s max_claim_seconds, initially 24 hours.
 p_progress: a note for operators and for the next attempt, cut to 1,000 characters.
 Errors: invalid_argument, not_found, conflict (not claimed by you). SPEC-0003.';

@@ -16,7 +16,8 @@ from unnest('{complete,fail}'::text[]) action;
 select advance_clock('4 minutes');
 select expect('a heartbeat renews the lease from now', $$ select lease_expires_at - clock(), attempt, progress
     from heartbeat('agent', id_of('a'), 'w', 600, p_progress => 'half') $$, '00:10:00, 1, half');
-select is((heartbeat('agent', id_of('a'), 'w')).progress, 'half', 'a heartbeat without progress keeps it');
+select expect('a heartbeat without arguments keeps a longer lease, and the progress',
+    $$ select lease_expires_at - clock(), progress from heartbeat('agent', id_of('a'), 'w') $$, '00:10:00, half');
 
 select fail('agent', id_of('a'), 'w', '"timeout"', :'token') as failed \gset
 select advance_clock('30 seconds');
