@@ -32,7 +32,8 @@ declare
         from attempts a where a.endpoint_id = p_todo.endpoint_id and a.todo_id = p_todo.id
         order by a.number desc limit 1), '{}');
 begin
-    v_json := v_json || conversation_json(p_todo) || dependencies_json(p_todo.id);
+    v_json := v_json || dependencies_json(p_todo.id);
+    v_json := v_json || conversation_json(p_todo, least(p_bytes - octet_length(v_json::text), 8000));
     return v_json || bounded_field('payload', p_todo.payload, greatest(p_bytes - octet_length(v_json::text), 100));
 end $$;
 

@@ -25,7 +25,11 @@ begin
         return '{"empty": false}' || claim_answer(p_request, v_todo, p_bytes);
     end if;
     return '{"empty": true}' || coalesce((
-        select jsonb_build_object('deferred', jsonb_agg(deferral_json(b) || jsonb_build_object('pending', pending)))
+        -- Pause reasons are shortened if there can be so many that they would not fit.
+        select jsonb_build_object('deferred', jsonb_agg(deferral_json(b) || jsonb_strip_nulls(jsonb_build_object(
+            'pending', pending,
+            'pause_reason', case when cardinality(v_endpoint.limited_queues) > 10 then shorten(b.pause_reason, 60) end
+        ))))
         from unnest(v_endpoint.limited_queues) q, read_budget(v_endpoint.id, q) b,
              count_pending(v_endpoint, q, 10000) pending
         where (v_queues is null or q = any (v_queues)) and b.status <> 'open' and pending > 0

@@ -121,7 +121,7 @@ begin
 end $$;
 
 
--- The size is that of the JSON string, so that a claim always has room for the last question and its answer.
+-- The size is that of the JSON string, so that a claim has room for the last question and its answer.
 create or replace function switchboard_private.check_message(p_name text, p_text text) returns void
 language sql
 as $$
@@ -130,15 +130,15 @@ as $$
 $$;
 
 
--- The newest questions and answers that fit into 8,000 bytes, oldest first.
-create or replace function switchboard_private.conversation_json(p_todo switchboard.todo) returns jsonb
+-- The newest questions and answers that fit into p_bytes, oldest first.
+create or replace function switchboard_private.conversation_json(p_todo switchboard.todo, p_bytes integer) returns jsonb
 language plpgsql stable
 as $$
 begin
     return (
         select jsonb_strip_nulls(jsonb_build_object(
-            'conversation', jsonb_agg(exchange order by number) filter (where bytes <= 8000),
-            'conversation_truncated', nullif(max(bytes) > 8000, false)))
+            'conversation', jsonb_agg(exchange order by number) filter (where bytes <= p_bytes),
+            'conversation_truncated', nullif(max(bytes) > p_bytes, false)))
         from (select a.number, exchange, sum(octet_length(exchange::text)) over (order by a.number desc) as bytes
               from attempts a, lateral (select a.result - 'choices') x (exchange)
               where a.endpoint_id = p_todo.endpoint_id and a.todo_id = p_todo.id and a.outcome = 'asked') asked);

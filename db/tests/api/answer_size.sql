@@ -15,8 +15,12 @@ $$;
 
 -- Every field is as long as it can be. A control character takes six bytes in JSON.
 select to_jsonb(repeat(E'é"\\😀\x01', 5000)) as large, repeat(E'\x01', 2000) as long \gset
+select create_endpoint('second'), add_todos(repeat('x ', 50) || 'x', 'inbox', 'second');
+select array_agg((complete('second', id, 'w')).id) as after from claim_next('second', 'w', p_limit => 51) \gset
 select count(create_todo('agent', 'inbox', :'long', :'large', left(:'long', 511) || n, left(:'long', 128),
-                         left(:'long', 128))) from generate_series(1, 6) n;
+                         left(:'long', 128), p_after => :'after')) from generate_series(1, 6) n;
+select count((claim('agent', id, 'w'), ask('agent', id, 'w', message), answer('agent', id, message)))
+from list_todos('agent'), repeat('x', 1950) message, generate_series(1, 2);
 select count((heartbeat('agent', id, 'w', p_progress => :'long'), fail('agent', id, 'w', :'large')))
 from claim_next('agent', 'w', p_limit => 6);
 select advance_clock('1 minute');
@@ -43,11 +47,15 @@ from add_webhook('generic');
 select ok(read_pieces('read_event', '{}', (select id from events)) = :'large', 'an event in pieces');
 
 select update_endpoint('agent', array(select lpad(n::text, 63, 'q') from generate_series(1, 32) n));
+select t.id, t.lease_token as token
+from create_todo('agent', lpad('1', 63, 'q'), :'long', '{}', left(:'long', 512)) c, claim('agent', c.id, 'agent') t,
+     heartbeat('agent', t.id, 'agent', p_progress => :'long') \gset
 select add_todos('x', queue), pause_queue('agent', queue, '2031-01-01Z', repeat('😀', 999)),
        set_admission_policy('agent', queue, '{"max_in_flight": 10000, "max_claims_per_window": 1000000,
            "window": {"period": "week", "weekday": "Mon", "tz": "America/Argentina/Buenos_Aires"}}')
 from generate_series(1, 32) n, lpad(n::text, 63, 'q') queue;
-select measure('claim_next', '{}'), measure('admission_status', '{}'), measure('list_todos', '{}');
+select measure('claim_next', '{}'), measure('admission_status', '{}'), measure('list_todos', '{}'),
+       measure('complete', '{"claim_next": true}', :'id', :'token');
 
 select is_empty($$ select * from answers where answer ? 'error' $$, 'every call succeeded');
 select cmp_ok(max(octet_length(answer::text)), '<', 32768, operation || ' stays under 32 KiB')
