@@ -1,5 +1,6 @@
 """Calls of notify hooks, as their receivers see them. db/tests/notify tests the schedule."""
 
+import asyncio
 import json
 import socket
 import ssl
@@ -8,7 +9,6 @@ import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-import httpx2
 import pytest
 import trustme
 from psycopg.types.json import Jsonb
@@ -30,6 +30,8 @@ class Handler(BaseHTTPRequestHandler):
         if self.path == "/slow":
             self.server.stopped.wait()
             return
+        if self.path.startswith("/continue/"):
+            self.wfile.write(b"HTTP/1.1 100 Continue\r\n\r\n" * int(self.path.removeprefix("/continue/")))
         self.send_response(self.server.statuses.pop(0) if self.server.statuses else 200)
         self.send_header("location", "/redirected")
         self.send_header("content-length", "1000000000")  # the sender must not wait for the body
@@ -175,15 +177,20 @@ def test_errors_say_what_is_wrong(admin, agent, receiver, dns, monkeypatch):
     assert "No response" in try_url(admin, f"{receiver.url}/slow")
 
 
+def test_a_receiver_cannot_keep_the_server_busy_with_interim_responses(admin, agent, receiver):
+    assert try_url(admin, f"{receiver.url}/continue/2") == "ok"
+    assert "1xx" in try_url(admin, f"{receiver.url}/continue/100")
+
+
 @pytest.mark.slow
-def test_by_default_only_public_https_addresses_are_called(admin, start_server, dns, monkeypatch, caplog):
-    connected = []
+def test_by_default_only_public_https_addresses_are_called(admin, start_server, receiver, dns, monkeypatch, caplog):
+    connected, open_connection = [], asyncio.open_connection
 
-    async def respond(_, request):
-        connected.append(request.url.host)
-        return httpx2.Response(204)
+    async def connect_to_receiver(address, **_):
+        connected.append(address)
+        return await open_connection(*receiver.server_address)
 
-    monkeypatch.setattr(httpx2.AsyncHTTPTransport, "handle_async_request", respond)
+    monkeypatch.setattr(asyncio, "open_connection", connect_to_receiver)
     monkeypatch.setattr(outgoing, "IDLE_SECONDS", 0)
     admin.vend(start_server(hook_allowed_networks=""))
     dns["mixed.test"] = [["8.8.8.8", "10.0.0.1"]]
