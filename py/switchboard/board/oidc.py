@@ -59,6 +59,6 @@ def report_failure() -> Iterator[None]:
     except httpx2.HTTPError as error:
         log.error("The OpenID provider did not answer as expected: %s", type(error).__name__)
         raise ApiError("unavailable", "The identity provider is unavailable. Try again, or use a token.") from None
-    except (AuthlibBaseError, JoseError, KeyError, ValueError) as error:
+    except (AuthlibBaseError, JoseError, KeyError, TypeError, ValueError) as error:
         log.warning("An OpenID sign-in was refused: %s", type(error).__name__)
         raise ApiError("unauthenticated", "The identity provider did not confirm the sign-in. Try again.") from None

@@ -113,6 +113,9 @@ def test_openid_connect_accepts_only_a_valid_token_of_a_known_account(provider, 
     run(admin, "add_identity", human=OPERATOR, issuer=provider.issuer, account="7")
     for fault in {"iss": "x"}, {"aud": "x", "azp": "board"}, {"nonce": "x"}, {"exp": 1}, {"key": ECKey.generate_key()}:
         assert visitor.get(provider.authorize(visitor, **fault)).status_code == 401, fault
+    callback = provider.authorize(visitor)
+    provider.id_token = None
+    assert visitor.get(callback).status_code == 401
     assert not visitor.is_signed_in()
     callback = provider.authorize(visitor)
     assert Visitor(base_url).get(callback).status_code == 401
