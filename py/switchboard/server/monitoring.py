@@ -80,10 +80,10 @@ class Monitoring:
         query = "select array(select name from switchboard.jobs where late order by name)"
         try:
             async with asyncio.timeout(TIMEOUT_SECONDS):
-                due_jobs = await self._database.value_for("readyz", query)  # anybody can call it, so limit its share
+                late_jobs = await self._database.value_for("readyz", query)  # anybody can call it, so limit its share
         except (ApiError, TimeoutError):
             return JSONResponse({"status": "unavailable"}, 503)
-        return JSONResponse({"status": "ok", "due_jobs": due_jobs})
+        return JSONResponse({"status": "ok", "late_jobs": late_jobs})
 
     async def metrics(self, request: Request) -> Response:
         self._authenticate(request)

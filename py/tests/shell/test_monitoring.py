@@ -39,7 +39,7 @@ def test_late_maintenance_is_reported_and_the_server_stays_ready(admin, start_se
     admin.replace_function("prune", "raise 'broken'")
     base_url = start_server(metrics_token=TOKEN)
     request = http.build_request("GET", f"{base_url}/readyz", headers={"Host": "10.0.0.1"})
-    wait_until(lambda: http.send(request).raise_for_status().json()["due_jobs"] == ["prune"])
+    wait_until(lambda: http.send(request).raise_for_status().json()["late_jobs"] == ["prune"])
     samples = scrape(base_url)
     assert (samples["maintenance_late prune"], samples["maintenance_late reap_expired"]) == (1, 0)
 
