@@ -236,3 +236,8 @@ def test_the_commands_for_webhooks_in_the_documentation_work(cli, base_url, tmp_
     assert (response.status_code, response.json()["ignored"]) == (202, "actor review-bot")
     todos = cli.json("todo list --queue github")["todos"]
     assert [todo["endpoint"] for todo in todos] == ["reviewer", "agent"]
+
+
+def test_the_list_of_todos_shows_which_are_blocked(cli, admin):
+    cli.text(f"todo create agent work Last --after {admin.create_todo()}")
+    assert re.search(r"pending +todos +Last", cli.text("todo list"))
