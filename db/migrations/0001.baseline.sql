@@ -329,6 +329,7 @@ create table events (
     subject     text,                                     -- the Slack channel, or else the title of its todo
     primary key (endpoint_id, id)
 );
+create index events_webhook on events (webhook_id, endpoint_id, id);
 create index events_delivery on events (webhook_id, delivery_id, received_at);
 
 -- No samples of content in the planner's statistics: the estimates of EXPLAIN would reveal them to other endpoints.

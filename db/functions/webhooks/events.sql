@@ -6,10 +6,14 @@ as $$
     select jsonb_build_object('events', array(
         select event_json(page.event) || event_todo_json(page.event)
         from unnest(p_request.endpoint_ids) endpoint, lateral (
-            select e.id, e as event from events e
-            where e.endpoint_id = endpoint and e.id < page_start(p_request)
-              and matches_filter(p_request, 'webhook', e.webhook_id::text)
-            order by e.id desc limit page_size(p_request)) page
+            (select e.id, e as event from events e
+             where e.endpoint_id = endpoint and e.id < page_start(p_request) and not p_request.arguments ? 'webhook'
+             order by e.id desc limit page_size(p_request))
+            union all  -- "= any" keeps webhook_id in the sort order, so that only the index events_webhook fits
+            (select e.id, e from events e
+             where e.endpoint_id = endpoint and e.id < page_start(p_request)
+               and e.webhook_id = any (array[parse_uuid(p_request.arguments->>'webhook')])
+             order by e.webhook_id desc, e.id desc limit page_size(p_request))) page
         order by page.id desc limit page_size(p_request)))
 $$;
 

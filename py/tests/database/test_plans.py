@@ -289,3 +289,11 @@ def test_a_slow_job_stops_early_and_is_continued(db: Session) -> None:
     while "retire_endpoints" in db.column("select due_jobs()"):
         db.execute("select retire_endpoints()")
     assert db.value("select sum(dead_letters) from queues") == 3000
+
+
+def test_the_deliveries_of_a_webhook_are_listed_without_reading_others(large: Session) -> None:
+    busy = large.value("select run('list_webhooks')")["webhooks"][0]["id"]
+    for webhook, limit in (busy, 60), (str(uuid4()), 25), (None, 60):
+        arguments = Jsonb({"webhook": webhook, "limit": 2})
+        large.value("select run('list_events', %s)", arguments)  # makes the plans
+        assert measure(large, "run('list_events', %s)", arguments)[0] < limit
