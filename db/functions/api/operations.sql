@@ -6,7 +6,7 @@
 --          of the operator's if it is left out. todo, webhook, hook, event: the endpoint that owns the argument "id".
 -- route    the HTTP method, and the path below /api/v1.
 --
--- Agents do not get the arguments "endpoint", "force", "search" and "status".
+-- Agents do not get the arguments "endpoint", "force", "search", "sort" and "status".
 -- Operators do not have to pass "lease_token".
 -- The server completes two keys of an answer: it fills in "signing_secret", and turns "path" into "url".
 
@@ -43,7 +43,7 @@ with register (name, access, target, route, command, required, optional, descrip
      '{id, answer}', '{question_number}',
      'Answer the open question of a todo, so that it can be claimed again.'),
     ('list_todos', 'default', 'endpoints', 'GET /todos', 'todo list',
-     '{}', '{endpoint, queue, state, status, search, limit, before, include_payload}',
+     '{}', '{endpoint, queue, state, status, search, sort, limit, before, include_payload}',
      'List todos, newest first, without claiming them. If there are more, pass next_before as before.'),
     ('get_todo', 'default', 'todo', 'GET /todos/{id}', 'todo show',
      '{id}', '{field, offset}',
@@ -64,6 +64,9 @@ with register (name, access, target, route, command, required, optional, descrip
     ('discard', 'operator', 'todo', 'POST /todos/{id}/discard', 'todo discard',
      '{id}', '{}',
      'Turn a pending or retrying todo into a dead letter.'),
+    ('change_todos', 'operator', 'endpoints', 'POST /todos/change', 'todo change',
+     '{action}', '{ids, all_matching, to_queue, endpoint, queue, state, status, search, before}',
+     'Retry, release, discard or move many todos. Stops after two seconds; to continue, pass next_before as before.'),
     ('release_quarantined', 'operator', 'todo', 'POST /todos/{id}/release-quarantined', 'todo release-quarantined',
      '{id}', '{}',
      'Move a todo from quarantine to the queue of its webhook.'),
@@ -250,8 +253,10 @@ with register (name, access, target, route, command, required, optional, descrip
 -- An argument has the same schema in every operation. Its example is JSON, unless its type is string.
 ), arguments (name, type, rules, example, description) as (values
     ('account', 'string', '{"maxLength": 255}', '7d1c0f52', 'The subject ("sub") in the provider''s ID tokens.'),
+    ('action', 'string', '{"enum": ["retry", "release", "discard", "move"]}', 'retry', 'What to do with each todo.'),
     ('after', 'array', '{"items": {"type": "string"}}', '["01b8fa21-6c00-7d3e-9f52-4a7c1e0b8d36"]',
      'The ids of todos that must be done first.'),
+    ('all_matching', 'boolean', '{}', 'true', 'Instead of ids: all todos that pass the filters and allow the action.'),
     ('answer', 'string', '{}', 'Yes', 'One of the choices, or any other text of up to 2,000 bytes.'),
     ('assignee', 'string', '{}', 'agent',
      'The only one who may claim it: the endpoint''s slug, its owner or a bound login.'),
@@ -274,6 +279,7 @@ with register (name, access, target, route, command, required, optional, descrip
     ('id', 'string', '{}', '019b5c3e-7a41-7c2d-9f10-3b8e5d6a4c21',
      'The id, as returned by a create or list operation.'),
     ('idempotency_key', 'string', '{}', 'review-42', 'Up to 512 bytes.'),
+    ('ids', 'array', '{"items": {"type": "string"}}', '["01b8fa21-6c00-7d3e-9f52-4a7c1e0b8d36"]', 'The ids of todos.'),
     ('ignore_actors', 'array', '{"items": {"type": "string", "maxLength": 200}}', '["review-bot"]',
      'Ignore events caused by these accounts: logins, or Slack user or bot ids. "none" clears the list.'),
     ('ignore_events', 'array', '{"items": {"type": "string", "maxLength": 200}}', '["star", "issues.labeled"]',
@@ -324,10 +330,11 @@ with register (name, access, target, route, command, required, optional, descrip
      'How many of each are kept; 0 for no limit.'),
     ('retry', 'boolean', '{}', 'false', 'false if another attempt cannot help.'),
     ('search', 'string', '{"maxLength": 512}', 'timeout',
-     'The beginning of an id, an idempotency key, or words of the title, owner or error.'),
+     'Four or more characters of an id, an idempotency key, or words of the title, owner or error.'),
     ('signing_secret', 'string', '{}', 'whsec_ZXhhbXBsZS1leGFtcGxlLWV4YW1wbGUt',
      'Generated if left out. Generic and open webhooks have none.'),
     ('slug', 'string', '{}', 'reviewer', 'The name of the endpoint in its URL.'),
+    ('sort', 'string', '{"enum": ["newest", "oldest"]}', 'oldest', 'Which todos come first. Default newest.'),
     ('source', 'string', '{"maxLength": 128}', 'ci', 'A label for where the work comes from.'),
     ('source_type', 'string',
      '{"enum": ["github", "gitea", "stripe", "slack", "standard", "cairn", "generic", "open"]}', 'github',
@@ -339,6 +346,7 @@ with register (name, access, target, route, command, required, optional, descrip
     ('subject', 'string', '{}', 'github', 'A queue, or the id of a todo, webhook, event or hook.'),
     ('target', 'string', '{}', 'reviewer', 'The slug or id of another endpoint of the same person.'),
     ('title', 'string', '{}', 'Review pull request 42', 'Cut to 500 characters.'),
+    ('to_queue', 'string', '{}', 'github', 'The queue to move the todos to.'),
     ('types', 'array', '{"items": {"type": "string", "enum": ["todo.ready", "todo.question"]}}', '["todo.question"]',
      'What the hook is called for. Default todo.ready.'),
     ('until', 'string', '{"format": "date-time"}', '2030-01-31T09:00:00Z', 'When the pause ends.'),
@@ -366,7 +374,8 @@ select r.name, r.access, r.target, split_part(r.route, ' ', 1), '/api/v1' || spl
        jsonb_build_object('type', 'object', 'properties', p.for_people, 'examples', array[p.example],
                           'required', array_remove(r.required::text[], 'lease_token')),
        case when r.access in ('default', 'by_name') then
-           jsonb_build_object('type', 'object', 'properties', p.for_agents - '{endpoint,force,search,status}'::text[],
+           jsonb_build_object('type', 'object',
+                              'properties', p.for_agents - '{endpoint,force,search,sort,status}'::text[],
                               'required', array_remove(r.required::text[], 'endpoint')) end
 from register r, lateral (
     -- An argument that is missing from the list above gives a null key, which fails the migration.

@@ -138,43 +138,6 @@ as $$
 $$;
 
 
-create or replace function switchboard_private.op_list_todos(p_request request) returns jsonb
-language plpgsql
-as $$
-declare
-    v_queue  text   := p_request.arguments->>'queue';
-    v_queues text[] := case when v_queue is null then visible_queues(p_request) else array[v_queue] end;
-    v_statuses todo_status[] := matching_statuses(p_request.arguments->>'state', p_request.arguments->>'status');
-    v_page   jsonb  := '[]';
-    v_item   jsonb;
-    v_todo   switchboard.todo;
-begin
-    if v_queue is not null and (p_request.caller).role = 'agent' then
-        perform check_queue(p_request.endpoint, v_queue);
-    end if;
-    for v_todo in
-        select t.* from unnest(p_request.endpoint_ids) e,
-            read_todos(e, v_queues, v_statuses, page_size(p_request) + 1, page_start(p_request)) t
-        where not p_request.arguments ? 'search'
-        union all
-        select t.* from unnest(p_request.endpoint_ids) e, search_todos(e, p_request.arguments->>'search', v_queue,
-            v_statuses, page_size(p_request) + 1, page_start(p_request)) t
-        where p_request.arguments ? 'search'
-        order by id desc
-    loop
-        v_item := todo_deferral(v_todo) || jsonb_build_object('endpoint', endpoint_slug(v_todo.endpoint_id))
-            || case when p_request.arguments->'include_payload' = 'true'
-                    then todo_json(v_todo, 28000, 4000) else todo_summary(v_todo) end;
-        if jsonb_array_length(v_page) = page_size(p_request)
-           or ((p_request.caller).role = 'agent' and octet_length((v_page || v_item)::text) > 30000) then
-            return jsonb_build_object('todos', v_page, 'next_before', v_page -> -1 -> 'id');
-        end if;
-        v_page := v_page || v_item;
-    end loop;
-    return jsonb_build_object('todos', v_page);
-end $$;
-
-
 -- The caller's name. With "force", which agents cannot pass, it locks the todo, writes an audit entry and returns
 -- the todo's current owner.
 create or replace function switchboard_private.acting_owner(p_request request) returns text

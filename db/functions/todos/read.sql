@@ -31,9 +31,13 @@ begin
     elsif p_queue <> '' and v_endpoint.id is not null then
         perform check_queue(v_endpoint, p_queue);
     end if;
-    return query select * from read_todos(
+    return query
+    select (as_todo(t)).* from todos t
+    where t.id = any (array(select newest_todos(
         v_endpoint.id, case when p_queue <> '' then array[p_queue] else v_endpoint.queues end,
-        matching_statuses(p_state, null), least(coalesce(p_limit, 50), 200), p_before);
+        matching_statuses(p_state, null), least(coalesce(p_limit, 50), 200),
+        coalesce(p_before, 'ffffffff-ffff-ffff-ffff-ffffffffffff'))))
+    order by t.id desc;
 end $$;
 
 comment on function switchboard.list_todos is
@@ -87,41 +91,6 @@ as $$
             when 'failed' then '{retrying,dead_letter}' else enum_range(null::todo_status) end) s
         where p_status is null or s::text = p_status)
 $$;
-
-
--- Planned for each call, because the best index depends on the filters. Each branch matches a partial index.
-create or replace function switchboard_private.read_todos(
-    p_endpoint_id uuid, p_queues text[], p_statuses todo_status[], p_limit integer, p_before uuid)
-returns setof switchboard.todo
-language plpgsql
-set plan_cache_mode = force_custom_plan set enable_bitmapscan = off
-as $$
-begin
-    return query
-    with matching as not materialized (
-        select t.id, t.status, t.due_at, t.finished_at from todos t
-        where t.endpoint_id = p_endpoint_id and (p_queues is null or t.queue = any (p_queues))
-          and (p_before is null or t.id < p_before))
-    select (as_todo(t)).* from todos t
-    where t.id = any (array(
-        (select id from matching where 'pending' = any (p_statuses) and status = 'pending'
-         order by id desc limit p_limit)
-        union all
-        (select due.id from unnest(p_statuses) s,
-         lateral (select id from matching where status = s and due_at is not null order by due_at) due)
-        union all
-        -- With a plain = and ORDER BY id, the planner may read the primary key through all newer todos.
-        (select id from matching
-         where 'done' = any (p_statuses) and status between 'done' and 'done' and finished_at is not null
-         order by status desc, id desc limit p_limit)
-        union all
-        (select id from matching
-         where 'dead_letter' = any (p_statuses) and status between 'dead_letter' and 'dead_letter'
-           and finished_at is not null
-         order by status desc, id desc limit p_limit)
-        order by id desc limit p_limit))
-    order by t.id desc;
-end $$;
 
 
 -- A queue in claim order, for one assignee ('' for unassigned todos). Inlined into its callers, which add a LIMIT.

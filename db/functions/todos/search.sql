@@ -1,30 +1,66 @@
--- Searching todos. There is no index for it, because every claim would have to update it. So a search reads an
--- endpoint's live todos and its newest ended ones. A whole id finds a todo of any age.
+-- Searching todos. There is no index for it, because every claim would have to update it. So a search reads the live
+-- todos and the newest 20,000 ended ones that pass the other filters. A whole id finds a todo of any age.
 
+-- The ids of the matching todos, in no order.
 create or replace function switchboard_private.search_todos(
-    p_endpoint_id uuid, p_search text, p_queue text, p_statuses todo_status[], p_limit integer, p_before uuid)
-returns setof switchboard.todo
-language plpgsql
+    p_endpoint_ids uuid[], p_queues text[], p_statuses todo_status[], p_search text)
+returns setof uuid
+language plpgsql stable
+set plan_cache_mode = force_custom_plan  -- removes the comparisons that this search does not need
+set enable_sort = off set enable_incremental_sort = off
 as $$
 declare
-    v_words text[] := array(
+    v_from     uuid    := search_start(p_endpoint_ids, p_queues, p_statuses);
+    v_is_ascii boolean := octet_length(p_search) = length(p_search);
+    v_id_part  text    := substring(lower(p_search) from '^…?([0-9a-f-]{4,36})$');
+    v_patterns text[]  := array(
         select '%' || like_escape(regexp_replace(word, '(?=[%_!])', '!', 'g'), '!') || '%'
-        from string_to_table(p_search, ' ') word);
+        from string_to_table(lower(p_search), ' ') word);
 begin
     return query
-    with candidates as (
-        select * from todos t where t.endpoint_id = p_endpoint_id and (t.status = 'pending' or t.due_at is not null)
-        union all
-        select ended.* from unnest('{done,dead_letter}'::todo_status[]) s, lateral (
-            select * from todos t where t.endpoint_id = p_endpoint_id and t.status = s and t.finished_at is not null
-            order by t.id desc, t.queue desc limit 20000) ended)
-    select (as_todo(t)).* from todos t
-    where t.id = any (parse_uuid(p_search) || array(
-            select c.id from candidates c
-            where starts_with(c.id::text, lower(p_search)) or c.idempotency_key = p_search
-               or concat_ws(' ', c.title, c.owner, case when c.status <> 'done' then c.result end)
-                  collate "default" ilike all (v_words)))
-      and t.endpoint_id = p_endpoint_id and t.id < p_before
-      and (p_queue is null or t.queue = p_queue) and t.status = any (p_statuses)
-    order by t.id desc limit p_limit;
+    select t.id from todos t
+    where t.id = parse_uuid(p_search) and (t.endpoint_id = any (p_endpoint_ids) and t.status = any (p_statuses)) is true
+      and (p_queues is null or t.queue = any (p_queues));
+    if found then
+        return;
+    end if;
+
+    return query
+    select t.id from unnest(p_endpoint_ids) e, unnest(p_statuses) s, lateral (
+        select c.id from todos_with_status(e, s, v_from) c
+        where (p_queues is null or c.queue = any (p_queues))
+          and (c.idempotency_key = p_search or strpos(c.id::text, v_id_part) > 0
+               -- "C" is several times faster, but knows only the letters A to Z.
+               or case when v_is_ascii then lower(searched_text(c) collate "C") like all (v_patterns)
+                       else lower(searched_text(c) collate "default") like all (v_patterns) end)
+        offset 0) t;
 end $$;
+
+
+create or replace function switchboard_private.searched_text(p_todo todos) returns text
+language sql immutable
+as $$
+    select case when p_todo.status in ('retrying', 'dead_letter', 'blocked')
+                then p_todo.title || ' ' || coalesce(result_text(p_todo.result), '') else p_todo.title end
+        || coalesce(' ' || p_todo.owner, '')
+$$;
+
+
+-- The id above which there are at least 20,000 ended todos. Sorting only every 500th id is faster than sorting all.
+create or replace function switchboard_private.search_start(
+    p_endpoint_ids uuid[], p_queues text[], p_statuses todo_status[])
+returns uuid
+language sql stable
+as $$
+    with recursive samples (endpoint_id, status, id, number) as (
+        select e, s, uuid 'ffffffff-ffff-ffff-ffff-ffffffffffff', 0 from unnest(p_endpoint_ids) e, unnest(p_statuses) s
+        union all
+        select s.endpoint_id, s.status, older.id, s.number + 1 from samples s, lateral (
+            select t.id from todos t
+            where t.endpoint_id = s.endpoint_id and t.status = s.status and t.finished_at is not null and t.id < s.id
+              and (p_queues is null or t.queue = any (p_queues))
+            order by t.id desc, t.queue desc offset 499 limit 1) older
+        where s.number <= 40)
+    select coalesce((select id from samples where number > 0 order by id desc offset 40 limit 1),
+                    '00000000-0000-0000-0000-000000000000')
+$$;

@@ -24,8 +24,9 @@ select o.name, o.access, named.key, named.value, (
     select coalesce(jsonb_object_agg(key, value), '{}')
     from jsonb_each(jsonb_build_object('lease_token', :'lease_token') || '{"queue": "inbox", "queues": ["inbox"],
         "title": "x", "policy": {"max_in_flight": 1}, "source_type": "github", "target": "second", "slug": "x",
-        "question": "x", "answer": "x", "url": "https://example.com/"}')
-    where o.input_schema->'required' ? key or (key = 'lease_token' and o.input_schema->'properties' ? key)) as arguments
+        "question": "x", "answer": "x", "url": "https://example.com/", "action": "retry", "all_matching": true}')
+    where o.input_schema->'required' ? key
+       or (key in ('lease_token', 'all_matching') and o.input_schema->'properties' ? key)) as arguments
 from operations o left join ids on resource = split_part(o.http_path, '/', 4),
 lateral (values ('id', id::text), ('endpoint', 'agent'), ('endpoint', :'endpoint_id'), ('human', 'ada'))
     named (key, value)

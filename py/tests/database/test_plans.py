@@ -225,9 +225,18 @@ def test_plans_made_for_small_tables_suit_large_ones(connect: Connect, todos: in
 
 
 def test_a_list_reads_only_its_page(large: Session) -> None:
-    # Lists are planned for each call, and need current statistics.
     for state in None, "pending", "claimed", "done", "failed":
         assert min(measure(large, "list_todos('agent', 'q3', %s)", state)[0] for _ in range(2)) <= 10 * 50, state
+
+
+def test_lists_and_searches_do_not_read_through_ended_todos(large: Session) -> None:
+    def buffers(**arguments: str) -> int:
+        return min(measure(large, "run('list_todos', %s)", Jsonb(arguments))[0] for _ in range(2))
+
+    load(large, 500, "pending", "20 days", queues=["short"])
+    assert buffers(queue="short", status="pending") <= 800
+    assert buffers(status="done", sort="oldest") <= 800
+    assert buffers(status="done", search="nothing") <= 2500
 
 
 def test_metrics_count_from_indexes(large: Session) -> None:

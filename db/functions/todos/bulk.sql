@@ -1,0 +1,89 @@
+-- One action on many todos. Each todo goes through the operation for a single one, with its checks and audit entry.
+-- A call stops after two seconds, because the todos that it has changed stay locked until it ends.
+
+create or replace function switchboard_private.op_change_todos(p_request request) returns jsonb
+language plpgsql
+as $$
+declare
+    v_statuses todo_status[] := changeable_statuses(p_request);
+    v_ids      uuid[]        := selected_todos(p_request, v_statuses);
+    v_deadline timestamptz   := switchboard_private.now() + interval '2 seconds';
+    v_tried    integer       := 0;
+    v_changed  integer       := 0;
+begin
+    if p_request.arguments->>'action' = 'move' and not p_request.arguments ? 'to_queue' then
+        perform raise_invalid('to_queue', 'is required; choose the queue to move the todos to');
+    end if;
+    while v_tried < cardinality(v_ids) loop
+        v_tried   := v_tried + 1;
+        v_changed := v_changed + change_todo(p_request, v_ids[v_tried], v_statuses)::integer;
+        exit when switchboard_private.now() >= v_deadline;
+    end loop;
+    return jsonb_strip_nulls(jsonb_build_object(
+        'changed', v_changed, 'skipped', v_tried - v_changed, 'remaining', cardinality(v_ids) - v_tried,
+        'next_before', case when v_tried < cardinality(v_ids) then v_ids[v_tried] end));
+end $$;
+
+
+-- The statuses that pass the filters and allow the action.
+create or replace function switchboard_private.changeable_statuses(p_request request) returns todo_status[]
+language sql stable
+as $$
+    select array(select s from unnest(requested_statuses(p_request)) s where case p_request.arguments->>'action'
+        when 'retry'   then s in ('retrying', 'dead_letter')
+        when 'release' then s = 'claimed'
+        when 'discard' then s not in ('claimed', 'done', 'dead_letter')
+        when 'move'    then s not in ('claimed', 'done') end)
+$$;
+
+
+-- Newest first: of several dead letters with the same idempotency key, the newest is retried.
+create or replace function switchboard_private.selected_todos(p_request request, p_statuses todo_status[])
+returns uuid[]
+language plpgsql
+as $$
+declare
+    v_ids uuid[] := array(select parse_uuid(id) from unnest(text_array(p_request.arguments->'ids')) id);
+begin
+    if p_request.arguments->'all_matching' = 'true' then
+        return find_todos(p_request, p_statuses, 100000);
+    elsif cardinality(v_ids) = 0 then
+        perform raise_invalid('ids', 'is empty; select at least one todo, or all matching todos');
+    end if;
+    return array(select id from unnest(v_ids) id where (id < page_start(p_request)) is not false
+                 order by id desc nulls last);
+end $$;
+
+
+-- False if the todo is unknown or locked, no longer passes the filters, or does not allow the action.
+create or replace function switchboard_private.change_todo(p_request request, p_id uuid, p_statuses todo_status[])
+returns boolean
+language plpgsql
+as $$
+declare
+    v_action text    := p_request.arguments->>'action';
+    v_single request := p_request;
+    v_todo   record;
+begin
+    select t.endpoint_id, t.queue into v_todo from todos t
+    where t.id = p_id and (t.endpoint_id = any (p_request.endpoint_ids) and t.status = any (p_statuses)) is true
+      and matches_filter(p_request, 'queue', t.queue)
+    for no key update skip locked;
+    if not found or (v_action = 'move' and v_todo.queue = p_request.arguments->>'to_queue') then
+        return false;
+    end if;
+
+    v_single.id        := p_id;
+    v_single.endpoint  := (select e from endpoints e where e.id = v_todo.endpoint_id);
+    v_single.operation := case v_action when 'move' then 'move_todo' else v_action end;
+    v_single.arguments := jsonb_build_object('force', true, 'queue', p_request.arguments->'to_queue');
+    case v_action
+        when 'retry'   then perform op_retry(v_single);
+        when 'release' then perform op_release(v_single);
+        when 'discard' then perform op_discard(v_single);
+        when 'move'    then perform op_move_todo(v_single);
+    end case;
+    return true;
+exception when sqlstate 'SB000' then  -- any of our own errors
+    return false;
+end $$;

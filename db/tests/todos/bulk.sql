@@ -1,0 +1,34 @@
+-- One action on many todos.
+call set_up();
+select add_todos('a b c d'), add_todos('foreign', 'inbox', 'other');
+select claim_next('agent', 'w');
+
+select expect_error('an empty selection does not mean all todos',
+    api('ada', 'change_todos', '{"action": "discard", "ids": []}'), 'invalid_argument: ids');
+select expect_error('move needs a queue',
+    api('ada', 'change_todos', '{"action": "move", "all_matching": true}'), 'invalid_argument: to_queue');
+select is(api('ada', 'change_todos', jsonb_build_object(
+        'action', 'discard', 'ids', jsonb_build_array(id_of('a'), id_of('b'), id_of('foreign'), 'malformed'))),
+    '{"changed": 1, "skipped": 3, "remaining": 0}', 'claimed, foreign and unknown todos are skipped');
+
+select expect_json(arguments, api('ada', 'change_todos', arguments::jsonb || '{"all_matching": true}'), answer::jsonb)
+from (values ('{"action": "retry", "queue": "reviews"}',                  '{"changed": 0, "skipped": 0}'),
+             ('{"action": "retry"}',                                      '{"changed": 1, "skipped": 0}'),
+             ('{"action": "release"}',                                    '{"changed": 1, "skipped": 0}'),
+             ('{"action": "move", "to_queue": "ungranted"}',              '{"changed": 0, "skipped": 4}'),
+             ('{"action": "move", "to_queue": "reviews", "search": "c"}', '{"changed": 1, "skipped": 0}'),
+             ('{"action": "move", "to_queue": "reviews"}',                '{"changed": 3, "skipped": 1}'))
+    cases (arguments, answer);
+select expect('a release overrides the worker', 'select outcome from attempts', 'overridden');
+select expect_json('and is audited', api('ada', 'list_audit'), '{"audit": [{"operation": "release"}]}');
+
+-- From here on, each look at the clock takes two seconds.
+create sequence tests.looks;
+grant usage on tests.looks to public;
+create or replace function switchboard_private.now() returns timestamptz language sql
+as $$ select timestamptz '2030-02-01Z' + nextval('tests.looks') * interval '2 seconds' $$;
+select is(
+    api('ada', 'change_todos', jsonb_build_object('action', 'discard', 'all_matching', true, 'before', id_of('d'))),
+    jsonb_build_object('changed', 1, 'skipped', 0, 'remaining', 2, 'next_before', id_of('c')),
+    'a call starts below "before", stops in time and says where to continue');
+select expect('the others are unchanged', $$ select title from todos where status <> 'pending' $$, 'c');
