@@ -10,9 +10,9 @@ set plan_cache_mode = force_custom_plan  -- removes the comparisons that this se
 set enable_sort = off set enable_incremental_sort = off
 as $$
 declare
-    v_from     uuid    := search_start(p_endpoint_ids, p_queues, p_statuses);
+    v_from     uuid;
     v_is_ascii boolean := octet_length(p_search) = length(p_search);
-    v_id_part  text    := substring(lower(p_search) from '^…?([0-9a-f-]{4,36})$');
+    v_id_part  text    := substring(lower(p_search) from '^([0-9a-f-]{4,36})$');
     v_patterns text[]  := array(
         select '%' || like_escape(regexp_replace(word, '(?=[%_!])', '!', 'g'), '!') || '%'
         from string_to_table(lower(p_search), ' ') word);
@@ -25,6 +25,7 @@ begin
         return;
     end if;
 
+    v_from := search_start(p_endpoint_ids, p_queues, p_statuses);
     return query
     select t.id from unnest(p_endpoint_ids) e, unnest(p_statuses) s, lateral (
         select c.id from todos_with_status(e, s, v_from) c

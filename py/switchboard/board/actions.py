@@ -21,6 +21,8 @@ ACTIONS = {
     "retry": Action("Retry", "The todo is pending again."),
     "answer": Action("Answer", "The answer was saved. The todo is pending again."),
     "discard": Action("Discard", "The todo was discarded.", "The todo becomes a dead letter."),
+    "create_todo": Action("Create todo", "The todo was created."),
+    "move_todo": Action("Move", "The todo was moved."),
     "release_quarantined": Action("Release from quarantine", "The todo was moved to its queue."),
     # Queues
     "retry_failed": Action(

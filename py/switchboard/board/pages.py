@@ -7,6 +7,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 from switchboard.board import overview
+from switchboard.board.todo_pages import todo, todo_field, todos
 from switchboard.board.visit import Visit
 from switchboard.errors import ApiError
 from switchboard.operations import Json
@@ -26,14 +27,6 @@ class Page:
         if "problem_count" not in data:
             common["problem_count"] = (await overview.top_problems(visit, max_age=5))["total"]
         return common | {"slugs": slugs} | data
-
-
-async def todos(visit: Visit) -> Json:
-    return await visit.call_with_query("list_todos", "search", "endpoint", "queue", "state", "status", "before")
-
-
-async def todo(visit: Visit, id: str) -> Json:
-    return await visit.call("get_todo", id=id) | await visit.call("todo_history", id=id)
 
 
 async def endpoints(_: Visit) -> Json:
@@ -125,6 +118,7 @@ PAGES = [
     Page("/queues/{slug}/{name}", "queue.html", overview.queue),
     Page("/todos", "todos.html", todos),
     Page("/todos/{id}", "todo.html", todo),
+    Page("/todos/{id}/{field}", "todo_field.html", todo_field),
     Page("/endpoints", "endpoints.html", endpoints),
     Page("/endpoints/{slug}", "endpoint.html", endpoint),
     Page("/endpoints/{slug}/settings", "endpoint_settings.html", endpoint_settings),

@@ -14,6 +14,7 @@ from starlette.responses import HTMLResponse, RedirectResponse
 from switchboard.board import audit
 from switchboard.board.actions import ACTIONS
 from switchboard.board.charts import charts, duration, sparkline
+from switchboard.board.json_view import cut, json_tree
 from switchboard.errors import CODES, HEADERS, ApiError
 from switchboard.operations import Json
 
@@ -37,6 +38,7 @@ class Renderer:
         self._templates.filters.update(relative=relative_time, clock=clock_time, json=format_json, status=todo_status)
         self._templates.filters.update(age=age, seconds_until=seconds_until, charts=charts, sparkline=sparkline)
         self._templates.filters.update(audit_sentence=audit.describe, audit_changes=audit.list_changes)
+        self._templates.filters.update(cut=cut, tree=json_tree, short_id=short_id, until=time_between)
         self._templates.tests.update(past=lambda timestamp: datetime.fromisoformat(timestamp) <= datetime.now(UTC))
 
     def href(self, /, *segments: str, **query: object) -> str:
@@ -85,6 +87,16 @@ def format_json(value: Any) -> str:
     return value if isinstance(value, str) else json.dumps(value, indent=2, ensure_ascii=False)
 
 
+def short_id(id: str) -> str:
+    """The end of an id is random, while its beginning is the time of creation."""
+    return id[-8:]
+
+
+def time_between(start: str, end: str) -> str:
+    seconds = (datetime.fromisoformat(end) - datetime.fromisoformat(start)).total_seconds()
+    return f"{seconds:.0f} s" if seconds < 120 else f"{seconds / 60:.0f} min"
+
+
 def todo_status(todo: Json) -> str:
     """The most precise word for the state of a todo."""
     match todo:
@@ -92,6 +104,8 @@ def todo_status(todo: Json) -> str:
             return "retrying" if "next_retry_at" in todo else "dead letter"
         case {"state": "pending", "queue": "quarantine"}:
             return "in quarantine"
+        case {"blocked_on": _}:
+            return "blocked"
         case {"state": "pending", "available_at": _}:
             return "scheduled"
         case {"state": "pending", "admission": _}:

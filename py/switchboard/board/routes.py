@@ -11,6 +11,7 @@ from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
 from switchboard.board.actions import ACTIONS
+from switchboard.board.bulk import bulk_action, bulk_notice, read_bulk_notice
 from switchboard.board.cache import Cache
 from switchboard.board.forms import parse_arguments, read_form
 from switchboard.board.live import LiveUpdates
@@ -88,7 +89,8 @@ class Board:
         context = await page.load(visit)
         if is_live(visit.request):
             return self._render(visit, page.template, context | {"fragment": True})
-        completed = ACTIONS.get(self._notice.get(visit.request))
+        notice = self._notice.get(visit.request)
+        completed = ACTIONS.get(notice) or read_bulk_notice(notice)
         response = self._render(visit, page.template, context | {"completed": completed})
         if completed:
             self._notice.delete(response)
@@ -98,9 +100,9 @@ class Board:
         form = await read_form(visit.request)
         check_csrf_token(visit.caller.credential, form.get("_csrf", ""))
         operation = form.get("_operation", "")
-        if operation not in ACTIONS:
+        action = bulk_action(form) if operation == "change_todos" else ACTIONS.get(operation)
+        if action is None:
             raise ApiError("forbidden", "The board does not offer this action. Reload the page.")
-        action = ACTIONS[operation]
         if action.warning and "_confirmed" not in form:
             return self._render(visit, "confirm.html", {"action": action, "submitted": form})
         try:
@@ -108,10 +110,12 @@ class Board:
         except ApiError as error:
             return self._render(visit, page.template, await page.load(visit) | {"submitted": form}, error)
 
+        if answer.get("remaining"):
+            return self._render(visit, "bulk_progress.html", {"action": action, "submitted": form} | answer)
         if secrets := {key: label for key, label in SHOWN_ONCE.items() if answer.get(key)}:
             return self._render(visit, "secrets.html", {"action": action, "secrets": secrets, "answer": answer})
         response = self._renderer.redirect(action.next_path or path_and_query(visit.request))
-        self._notice.set(response, operation, seconds=10)
+        self._notice.set(response, bulk_notice(answer) or operation, seconds=10)
         return response
 
     async def _stream(self, page: Page, visit: Visit) -> Response:

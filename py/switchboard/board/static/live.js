@@ -1,11 +1,9 @@
-// Keeps the elements marked with data-live up to date. Everything else on the board works without JavaScript.
+// Fetches the page again whenever the server says that it has changed.
+
+import { regions, updateRegions } from "./regions.js";
 
 const RECONNECT_MILLISECONDS = 3000;
-const FOCUSABLE = "a, button, summary, [tabindex]";
-const IN_USE = ":active, :is(input, select, textarea):focus, details[open] form, [data-edited]:not(details *)";
 
-const regions = [...document.querySelectorAll("[data-live]")];
-const lastHtml = new Map(regions.map((region) => [region, region.innerHTML]));
 const offlineNotice = document.getElementById("offline");
 let stream, reconnectTimer;
 let isFetching = false;
@@ -40,40 +38,11 @@ async function fetchRegions() {
   const response = await fetch(location.href, { headers: { "X-Fragment": "1" }, signal: AbortSignal.timeout(30000) });
   if (response.status === 401) location.replace(location.pathname + location.search);
   if (!response.ok) return false;
-  const fragment = new DOMParser().parseFromString(await response.text(), "text/html");
-  document.title = fragment.title;
-  for (const region of regions) {
-    const fresh = fragment.getElementById(region.id);
-    if (fresh && fresh.innerHTML !== lastHtml.get(region) && !isInUse(region)) replace(region, fresh);
-  }
+  updateRegions(new DOMParser().parseFromString(await response.text(), "text/html"));
   return true;
 }
 
-function isInUse(region) {
-  const selection = getSelection();
-  if (!selection.isCollapsed && selection.containsNode(region, true)) return true;
-  return region.querySelector(IN_USE);
-}
-
-// Keeps the focus, and the state of each <details> that has an id.
-function replace(region, fresh) {
-  lastHtml.set(region, fresh.innerHTML);
-  const focused = region.contains(document.activeElement) && identify(document.activeElement);
-  for (const details of fresh.querySelectorAll("details[id]")) {
-    details.open = document.getElementById(details.id)?.open ?? details.open;
-  }
-  region.replaceChildren(...fresh.childNodes);
-  if (!focused) return;
-  const successor = [...region.querySelectorAll(FOCUSABLE)].find((element) => identify(element) === focused);
-  successor?.focus({ preventScroll: true });
-}
-
-function identify(element) {
-  return `${element.closest("[id]").id} ${element.getAttribute("href") ?? element.textContent}`;
-}
-
 if (regions.length > 0) {
-  document.addEventListener("input", (event) => event.target.toggleAttribute("data-edited", true));
   document.addEventListener("visibilitychange", connect);
   connect();
 }

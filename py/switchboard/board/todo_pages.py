@@ -1,0 +1,37 @@
+"""The list of todos, and the pages of one todo."""
+
+from contextlib import suppress
+
+from switchboard.board.json_view import beginning
+from switchboard.board.visit import Visit
+from switchboard.errors import ApiError
+from switchboard.operations import Json
+
+FILTERS = "search", "endpoint", "queue", "state", "status"
+
+
+async def todos(visit: Visit) -> Json:
+    query = visit.request.query_params
+    filters = {name: query[name] for name in FILTERS if query.get(name)}
+    return await visit.call_with_query("list_todos", *FILTERS, "sort", "before") | {"filters": filters}
+
+
+async def todo(visit: Visit, id: str) -> Json:
+    page = await visit.call("get_todo", id=id) | await visit.call("todo_history", id=id)
+    if event_id := page["todo"].get("event_id"):
+        with suppress(ApiError):  # a delivery can be deleted before its todo
+            page |= await visit.call("get_event", id=event_id)
+    titles: Json = {}
+    for blocking in page["todo"].get("blocked_by", []):
+        if blocking["status"] != "deleted":
+            found = await visit.call("list_todos", search=blocking["id"])  # unlike get_todo, without the payload
+            titles |= {other["id"]: other["title"] for other in found["todos"]}
+    return page | {"titles": titles}
+
+
+async def todo_field(visit: Visit, id: str, field: str) -> Json:
+    """The payload or the result as JSON text, in pieces."""
+    piece = await visit.call_with_query("get_todo", "offset", id=id, field=field)
+    start = (piece["next_offset"] or piece["length"]) - len(piece["text"])
+    text = beginning(piece["text"], 40_000)
+    return {"id": id, "field": field, "text": text, "start": start, "end": start + len(text), "length": piece["length"]}

@@ -1,0 +1,52 @@
+"""The list of todos and the page of a todo, without JavaScript."""
+
+import json
+
+from shell.board.support import parse, run
+from shell.support import lease
+
+
+def test_a_question_is_answered_only_while_it_is_open(visitor, admin, agent):
+    def ask(question):
+        run(admin, "claim", id=id)
+        run(admin, "ask", id=id, question=question)
+
+    id = admin.create_todo()
+    ask("Merge it?")
+    assert "Merge it?" in visitor.get("/todos?status=blocked").text
+    first = visitor.get(f"/todos/{id}")
+    assert not parse(first).find("button", string="Claim")
+    assert "Go ahead" in parse(visitor.press(first, "Answer", answer="Go ahead")).find(id="attempts").text
+    ask("Delete it?")
+    assert visitor.press(first, "Answer", answer="Go ahead").status_code == 409
+
+
+def test_a_created_todo_says_why_it_waits(visitor, admin):
+    run(admin, "pause_queue", endpoint="agent", queue="work", reason="Release freeze")
+    row = parse(visitor.press("/todos", "Create todo", title="Build", queue="work")).tbody.tr
+    assert all(word in row.text for word in ["deferred", "paused", "Release freeze", "operator"])
+    run(admin, "discard", id=row.input["value"])
+    todo = run(admin, "create_todo", endpoint="agent", queue="work", title="Deploy", after=[row.input["value"]])["todo"]
+    text = parse(visitor.get(f"/todos/{todo['id']}")).find(id="dependencies").text
+    assert "dead letter Build" in " ".join(text.split())
+
+
+def test_large_payloads_give_small_pages_and_safe_links(visitor, admin, agent):
+    deep = json.loads("[" * 60 + "]" * 60)
+    for large in "&" * 250_000, "\u202e" * 80_000, [[[0]]] * 30_000, [deep] * 2000, dict.fromkeys(range(15_000), "'"):
+        payload = {"a": large, "b": "javascript:alert(1)", "c": 'See https://example.com/1"onclick="x.'}
+        todo = agent.call("claim", id=admin.create_todo("&" * 500, payload))["todo"]
+        agent.call("heartbeat", **lease(todo), progress="&" * 1000)
+        run(admin, "fail", id=todo["id"], force=True, result=payload)
+        response = visitor.get(f"/todos/{todo['id']}")
+        assert len(response.content) < 55_000
+        assert {link["href"] for link in parse(response).select(".json a")} == {"https://example.com/1"}
+
+
+def test_a_whole_payload_is_read_in_parts(visitor, admin):
+    payload = {"text": "<é" * 15_000}
+    link, text = {"href": f"/todos/{admin.create_todo('Large', payload)}/payload"}, ""
+    while link:
+        page = parse(visitor.get(link["href"]))
+        link, text = page.find("a", string="Next part"), text + page.pre.text
+    assert json.loads(text) == payload

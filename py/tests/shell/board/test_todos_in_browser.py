@@ -1,0 +1,81 @@
+"""Searching, selecting and watching todos in Chromium."""
+
+import pytest
+from playwright.sync_api import expect
+
+from shell.board.support import run
+
+pytestmark = pytest.mark.slow
+
+
+def add_todos(admin, count):
+    admin.column("select switchboard.create_todo('agent', 'work', 'Other') from generate_series(1, %s)", count)
+
+
+def test_task_find_a_todo_by_typing_only(page, admin):
+    id = admin.create_todo("Fix the login")
+    add_todos(admin, 3)
+    for text in "LOGIN", id[-8:], id[:18]:
+        page.keyboard.type(f"/{text}\n")
+        page.wait_for_url(f"/todos?search={text}")
+        expect(page.locator("td a")).to_have_text(["Fix the login"])
+    page.keyboard.type("j\n")
+    expect(page.get_by_role("heading", name="Fix the login")).to_be_visible()
+
+
+def test_bulk_actions_without_javascript(open_page, admin):
+    add_todos(admin, 55)
+    page = open_page(java_script_enabled=False)
+    page.goto("/todos")
+    page.get_by_label("Select all matching").check()
+    page.get_by_role("button", name="Discard").click()
+    page.get_by_role("button", name="Discard all matching todos").click()
+    expect(page.get_by_role("status")).to_have_text("55 changed, 0 skipped.")
+    page.locator("td input").first.check()
+    page.get_by_role("button", name="Retry").click()
+    expect(page.get_by_role("status")).to_have_text("1 changed, 0 skipped.")
+    assert admin.states() == ["failed"] * 54 + ["pending"]
+
+
+def test_a_slow_bulk_action_is_continued(page, admin):
+    add_todos(admin, 2)
+    admin.connection.execute("""
+        create function delay() returns trigger language plpgsql as 'begin perform pg_sleep(2); return null; end';
+        create trigger delay after insert on switchboard_private.audit_log execute function delay()""")
+    page.goto("/todos")
+    page.get_by_label("Select page").check()
+    page.get_by_role("button", name="Discard").click()
+    page.get_by_role("button", name="Discard 2 selected").click()
+    expect(page.get_by_role("status")).to_have_text("1 changed, 0 skipped, 1 remaining.")
+    admin.connection.execute("drop function delay cascade")
+    page.get_by_role("button", name="Continue").click()
+    expect(page.get_by_role("status")).to_have_text("1 changed, 0 skipped.")
+
+
+def test_new_rows_wait_while_a_row_is_under_the_pointer_or_selected(page, admin):
+    id = admin.create_todo("First")
+    page.goto("/todos")
+    row = page.get_by_role("row", name="First")
+    row.hover()
+    top = row.bounding_box()["y"]
+    add_todos(admin, 12)
+    expect(page.get_by_role("button", name="12 new")).to_be_visible()
+
+    page.keyboard.type("jx")
+    page.mouse.move(0, 0)
+    run(admin, "claim", id=id)
+    expect(row).to_contain_text("claimed")
+    assert row.bounding_box()["y"] == top
+    expect(row.get_by_role("link")).to_be_focused()
+    page.get_by_role("button", name="12 new").click()
+    expect(page.locator("tbody tr")).to_have_count(13)
+    expect(row.get_by_role("checkbox")).to_be_checked()
+
+
+def test_an_update_keeps_json_unfolded(page, admin):
+    id = admin.create_todo("Nested", {"outer": {"inner": ["Treasure"]}})
+    page.goto(f"/todos/{id}")
+    page.get_by_text("inner").click()
+    run(admin, "discard", id=id)
+    expect(page.locator("#data")).to_contain_text("discarded")
+    expect(page.get_by_text("Treasure")).to_be_visible()
