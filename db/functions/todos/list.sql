@@ -8,6 +8,7 @@ language plpgsql
 as $$
 declare
     v_is_agent  boolean := (p_request.caller).role = 'agent';
+    v_ids       uuid[]  := find_todos(p_request, requested_statuses(p_request), page_size(p_request) + 1);
     v_page      jsonb[] := '{}';
     v_bytes     integer := 0;
     v_deferrals jsonb   := '{}';  -- so that each budget is read once
@@ -20,8 +21,7 @@ begin
     end if;
     for v_todo in
         select (as_todo(t)).*
-        from unnest(find_todos(p_request, requested_statuses(p_request), page_size(p_request) + 1))
-             with ordinality listed (id, position),
+        from unnest(v_ids) with ordinality listed (id, position),
              lateral (select * from todos where id = listed.id offset 0) t
         order by listed.position
     loop
@@ -97,7 +97,7 @@ begin
         union all
         (select t.id from todos t
          where t.endpoint_id = p_endpoint_id and t.status = s and t.finished_at is not null
-           and t.id < p_before and (p_queues is null or t.queue = any (p_queues))
+           and t.id < p_before and is_in_queues(t.queue, p_queues)
          order by t.id desc, t.queue desc limit p_limit)) listed
     order by id desc limit p_limit;
 end $$;
@@ -140,7 +140,7 @@ begin
     return query
     select listed.id from unnest(p_statuses) s, lateral (
         select t.id from todos_with_status(p_endpoint_id, s, p_after) t
-        where t.id > p_after and (p_queues is null or t.queue = any (p_queues))
+        where t.id > p_after and is_in_queues(t.queue, p_queues)
         limit case when s in ('done', 'dead_letter') then p_limit end) listed
     order by listed.id limit p_limit;
 end $$;
@@ -161,6 +161,16 @@ as $$
     (select * from todos t
      where t.endpoint_id = p_endpoint_id and t.status = p_status and t.finished_at is not null and t.id > p_ended_after
      order by t.id, t.queue)
+$$;
+
+
+-- Null allows any queue. The BETWEEN lets an index check for a single queue, which is much faster than a filter.
+create or replace function switchboard_private.is_in_queues(p_queue text, p_queues text[]) returns boolean
+language sql immutable
+as $$
+    select (p_queues is null or p_queue = any (p_queues))
+       and p_queue between case cardinality(p_queues) when 1 then p_queues[1] else '' end
+                       and case cardinality(p_queues) when 1 then p_queues[1] else '~' end
 $$;
 
 

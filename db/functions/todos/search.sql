@@ -1,5 +1,5 @@
 -- Searching todos. There is no index for it, because every claim would have to update it. So a search reads the live
--- todos and the newest 20,000 ended ones that pass the other filters. A whole id finds a todo of any age.
+-- todos and the newest 20,000 ended ones of the chosen endpoints and statuses. A whole id finds a todo of any age.
 
 -- The ids of the matching todos, in no order.
 create or replace function switchboard_private.search_todos(
@@ -25,7 +25,7 @@ begin
         return;
     end if;
 
-    v_from := search_start(p_endpoint_ids, p_queues, p_statuses);
+    v_from := search_start(p_endpoint_ids, p_statuses);
     return query
     select t.id from unnest(p_endpoint_ids) e, unnest(p_statuses) s, lateral (
         select c.id from todos_with_status(e, s, v_from) c
@@ -48,8 +48,7 @@ $$;
 
 
 -- The id above which there are at least 20,000 ended todos. Sorting only every 500th id is faster than sorting all.
-create or replace function switchboard_private.search_start(
-    p_endpoint_ids uuid[], p_queues text[], p_statuses todo_status[])
+create or replace function switchboard_private.search_start(p_endpoint_ids uuid[], p_statuses todo_status[])
 returns uuid
 language sql stable
 as $$
@@ -59,7 +58,6 @@ as $$
         select s.endpoint_id, s.status, older.id, s.number + 1 from samples s, lateral (
             select t.id from todos t
             where t.endpoint_id = s.endpoint_id and t.status = s.status and t.finished_at is not null and t.id < s.id
-              and (p_queues is null or t.queue = any (p_queues))
             order by t.id desc, t.queue desc offset 499 limit 1) older
         where s.number <= 40)
     select coalesce((select id from samples where number > 0 order by id desc offset 40 limit 1),

@@ -86,7 +86,7 @@ def create_todo(operator, queue, operation_name):
         todo["lease_token"] = operator.run("claim", **todo)["todo"]["lease_token"]
     if operation_name in ("answer", "list_questions"):
         operator.run("ask", **todo, question="Merge?", choices=["Yes", "No"])
-    return todo
+    return todo | {"action": "discard", "ids": [todo["id"]]}
 
 
 def create_delivery(operator, queue, resource):
