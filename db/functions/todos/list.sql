@@ -62,7 +62,7 @@ declare
     v_ids    uuid[];
 begin
     if v_search <> '' then
-        v_ids := array(select search_todos(p_request.endpoint_ids, v_queues, p_statuses, v_search));
+        v_ids := search_todos(p_request.endpoint_ids, v_queues, p_statuses, v_search);
     elsif p_request.arguments->>'sort' = 'oldest' then
         v_ids := array(
             select oldest_todos(e, v_queues, p_statuses, p_limit, v_after) from unnest(p_request.endpoint_ids) e);

@@ -4,7 +4,7 @@
 -- The ids of the matching todos, in no order.
 create or replace function switchboard_private.search_todos(
     p_endpoint_ids uuid[], p_queues text[], p_statuses todo_status[], p_search text)
-returns setof uuid
+returns uuid[]
 language plpgsql stable
 set plan_cache_mode = force_custom_plan  -- removes the comparisons that this search does not need
 set enable_sort = off set enable_incremental_sort = off
@@ -17,24 +17,22 @@ declare
         select '%' || like_escape(regexp_replace(word, '(?=[%_!])', '!', 'g'), '!') || '%'
         from string_to_table(lower(p_search), ' ') word);
 begin
-    return query
-    select t.id from todos t
+    perform from todos t
     where t.id = parse_uuid(p_search) and (t.endpoint_id = any (p_endpoint_ids) and t.status = any (p_statuses)) is true
       and (p_queues is null or t.queue = any (p_queues));
     if found then
-        return;
+        return array[p_search::uuid];
     end if;
 
     v_from := search_start(p_endpoint_ids, p_statuses);
-    return query
-    select t.id from unnest(p_endpoint_ids) e, unnest(p_statuses) s, lateral (
+    return array(select t.id from unnest(p_endpoint_ids) e, unnest(p_statuses) s, lateral (
         select c.id from todos_with_status(e, s, v_from) c
-        where (p_queues is null or c.queue = any (p_queues))
+        where is_in_queues(c.queue, p_queues)
           and (c.idempotency_key = p_search or strpos(c.id::text, v_id_part) > 0
                -- "C" is several times faster, but knows only the letters A to Z.
                or case when v_is_ascii then lower(searched_text(c) collate "C") like all (v_patterns)
                        else lower(searched_text(c) collate "default") like all (v_patterns) end)
-        offset 0) t;
+        offset 0) t);
 end $$;
 
 
@@ -47,19 +45,36 @@ as $$
 $$;
 
 
--- The id above which there are at least 20,000 ended todos. Sorting only every 500th id is faster than sorting all.
+-- An id above which there are at least 20,000 ended todos. The index has one list for each endpoint and status. This
+-- merges them in steps of 200 todos, always continuing in the list whose position is the newest.
 create or replace function switchboard_private.search_start(p_endpoint_ids uuid[], p_statuses todo_status[])
 returns uuid
+language plpgsql stable
+set plan_cache_mode = force_generic_plan
+as $$
+declare
+    v_positions uuid[] := array(select older from unnest(p_endpoint_ids) e, unnest(p_statuses) s,
+                                skip_ended_todos(e, s, 'ffffffff-ffff-ffff-ffff-ffffffffffff') older);
+    v_newest    uuid;
+begin
+    for v_step in 0..100 loop
+        select id into v_newest from unnest(v_positions) id order by id desc limit 1;
+        if not found then
+            return '00000000-0000-0000-0000-000000000000';
+        end if;
+        v_positions := array_remove(v_positions, v_newest) || array(
+            select older from todos t, skip_ended_todos(t.endpoint_id, t.status, t.id) older where t.id = v_newest);
+    end loop;
+    return v_newest;
+end $$;
+
+
+-- The 200th id below p_before, or no row.
+create or replace function switchboard_private.skip_ended_todos(p_endpoint_id uuid, p_status todo_status, p_before uuid)
+returns setof uuid
 language sql stable
 as $$
-    with recursive samples (endpoint_id, status, id, number) as (
-        select e, s, uuid 'ffffffff-ffff-ffff-ffff-ffffffffffff', 0 from unnest(p_endpoint_ids) e, unnest(p_statuses) s
-        union all
-        select s.endpoint_id, s.status, older.id, s.number + 1 from samples s, lateral (
-            select t.id from todos t
-            where t.endpoint_id = s.endpoint_id and t.status = s.status and t.finished_at is not null and t.id < s.id
-            order by t.id desc, t.queue desc offset 499 limit 1) older
-        where s.number <= 40)
-    select coalesce((select id from samples where number > 0 order by id desc offset 40 limit 1),
-                    '00000000-0000-0000-0000-000000000000')
+    select t.id from todos t
+    where t.endpoint_id = p_endpoint_id and t.status = p_status and t.finished_at is not null and t.id < p_before
+    order by t.id desc, t.queue desc offset 199 limit 1
 $$;
