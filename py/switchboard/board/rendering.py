@@ -88,8 +88,8 @@ def format_json(value: Any) -> str:
 
 
 def short_id(id: str) -> str:
-    """The end of an id is random, while its beginning is the time of creation."""
-    return id[-8:]
+    """Eight random digits from the last group. An id begins with its time of creation, and ends with zeros."""
+    return id[24:32]
 
 
 def time_between(start: str, end: str) -> str:

@@ -50,3 +50,11 @@ def test_a_whole_payload_is_read_in_parts(visitor, admin):
         page = parse(visitor.get(link["href"]))
         link, text = page.find("a", string="Next part"), text + page.pre.text
     assert json.loads(text) == payload
+
+
+def test_a_list_of_long_titles_and_errors_stays_small(visitor, admin):
+    for _ in range(50):
+        id = admin.create_todo("&" * 500)
+        run(admin, "claim", id=id)
+        run(admin, "fail", id=id, result="&" * 5000)
+    assert len(visitor.get("/todos").content) < 65_000

@@ -15,7 +15,7 @@ def add_todos(admin, count):
 def test_task_find_a_todo_by_typing_only(page, admin):
     id = admin.create_todo("Fix the login")
     add_todos(admin, 3)
-    for text in "LOGIN", id[-8:], id[:18]:
+    for text in "LOGIN", id[24:32], id[:18]:
         page.keyboard.type(f"/{text}\n")
         page.wait_for_url(f"/todos?search={text}")
         expect(page.locator("td a")).to_have_text(["Fix the login"])
