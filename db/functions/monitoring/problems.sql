@@ -116,7 +116,7 @@ begin
         'errors', jsonb_agg(jsonb_build_object('error', g.error, 'count', g.count) order by g.count desc, g.error))
     from current_counts(p_endpoint, 'dead_letter') c, lateral (
         select newest.error, count(*), min(newest.finished_at) as since
-        from (select left(coalesce(t.result->>'error', t.result #>> '{}', ''), 120) collate "C" as error, t.finished_at
+        from (select left(coalesce(result_text(t.result), ''), 120) collate "C" as error, t.finished_at
               from todos t  -- for the use of BETWEEN, see read_todos
               where t.endpoint_id = p_endpoint.id and t.status between 'dead_letter' and 'dead_letter'
                 and t.finished_at is not null and t.queue = c.queue

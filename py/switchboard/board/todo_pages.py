@@ -13,7 +13,9 @@ FILTERS = "search", "endpoint", "queue", "state", "status"
 async def todos(visit: Visit) -> Json:
     query = visit.request.query_params
     filters = {name: query[name] for name in FILTERS if query.get(name)}
-    return await visit.call_with_query("list_todos", *FILTERS, "sort", "before") | {"filters": filters}
+    arguments = filters | {"sort": query.get("sort"), "before": query.get("before")}
+    max_age = 5 if "search" in filters else 0  # a search costs too much to repeat it every second
+    return await visit.call_cached(max_age, "list_todos", **arguments) | {"filters": filters}
 
 
 async def todo(visit: Visit, id: str) -> Json:
@@ -24,7 +26,7 @@ async def todo(visit: Visit, id: str) -> Json:
     titles: Json = {}
     for blocking in page["todo"].get("blocked_by", []):
         if blocking["status"] != "deleted":
-            found = await visit.call("list_todos", search=blocking["id"])  # unlike get_todo, without the payload
+            found = await visit.call_cached(30, "list_todos", search=blocking["id"])  # without the payload
             titles |= {other["id"]: other["title"] for other in found["todos"]}
     return page | {"titles": titles}
 
