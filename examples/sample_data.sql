@@ -41,11 +41,13 @@ begin
     perform ask('reviewer', v_todo.id, 'reviewer', 'Is the next version 2.4 or 3.0?', p_choices => '{2.4,3.0}');
     perform create_todo('reviewer', 'releases', 'Announce the release', p_after => array[v_todo.id]);
     perform create_todo('support', 'tickets', 'Ask whether the fix helped', p_available_at => now() + '1 day');
-    perform pause_queue('reviewer', 'releases', p_reason => 'Release freeze');
-    update todos set created_at = created_at - interval '50 minutes',
-                     pending_since = pending_since - interval '2 minutes' * case queue when 'github' then 25 else 1 end,
-                     claimed_at = claimed_at - random() * interval '2 minutes', due_at = due_at + '10 minutes';
-    update attempts set claimed_at = claimed_at - interval '10 minutes';
+    perform claim_next('reviewer', 'reviewer', '{releases}');
+    update todos
+    set created_at = created_at - interval '50 minutes', finished_at = finished_at - interval '12 minutes',
+        pending_since = pending_since - case queue when 'github' then interval '50 minutes' else '0' end,
+        claimed_at = claimed_at - case status when 'claimed' then random() * interval '90 s' else '14 minutes' end,
+        due_at = due_at + '10 minutes', counted_claims = claims;
+    update attempts set claimed_at = claimed_at - interval '14 minutes', ended_at = ended_at - interval '12 minutes';
     update credentials set last_used_at = now() where endpoint_id in (select id from endpoints where slug <> 'agent');
 
     -- Deliveries: accepted, in quarantine and refused
@@ -57,7 +59,6 @@ begin
             'type', 'ticket.opened', 'subject', 'A question about order ' || 7300 + 17 * n)::text::bytea,
             jsonb_build_object('content-type', 'application/json', 'x-delivery-id', 'ticket-' || 500 + n));
     end loop;
-    perform refuse_delivery(v_token, 'invalid_token');
     insert into refused_deliveries (endpoint_id, id, webhook_id, received_at, reason)
     select endpoint_id, new_id(at), id, at, 'invalid_signature'
     from webhooks, generate_series(now() - interval '40 minutes', now(), '17 minutes') at where source_type = 'github';

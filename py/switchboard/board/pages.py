@@ -38,7 +38,8 @@ async def endpoint(visit: Visit, slug: str) -> Json:
         await visit.call("get_endpoint", endpoint=slug)
         | await visit.call("list_webhooks", endpoint=slug)
         | await visit.call("list_notify_hooks", endpoint=slug)
-        | await visit.call("list_todos", endpoint=slug, state="claimed", limit=10)
+        | await visit.call("list_queues", endpoint=slug)
+        | await visit.call("list_claims", endpoint=slug, limit=6)
     )
 
 

@@ -8,12 +8,12 @@ from starlette.routing import compile_path
 
 from servers import ROOT
 from shell.board.support import run
+from shell.support import http
 from switchboard.board.pages import PAGES
 
 pytestmark = pytest.mark.slow
 
 VIEWS = {"light": {"width": 1440, "height": 900}, "dark": {"width": 390, "height": 800}}
-DOWNLOADS = "performance.getEntries().filter(e => 'decodedBodySize' in e).map(e => [e.name, e.decodedBodySize])"
 RUN_AXE = """async () => {
     const {violations} = await axe.run({resultTypes: ["violations"], preload: false});
     return violations.map(violation => `${violation.id}: ${violation.nodes[0].html}`);
@@ -34,10 +34,14 @@ def sample_page(page, admin):
 def find_problems(page, base_url):
     """The fixture open_page checks for script errors and violations of the Content Security Policy."""
     page.wait_for_load_state()
-    downloads = dict(reversed(page.evaluate(DOWNLOADS)))  # the first request for each
-    problems = [f"loads {url}" for url in downloads if not url.startswith(f"{base_url}/")]
-    if sum(downloads.values()) >= 100_000:
-        problems.append(f"weighs {sum(downloads.values())} bytes")
+    urls = set(page.evaluate("performance.getEntriesByType('resource').map(entry => entry.name)"))
+    problems = [f"loads {url}" for url in urls if not url.startswith(f"{base_url}/")]
+    size = page.evaluate("performance.getEntriesByType('navigation')[0].decodedBodySize")
+    # The browser reports no size for what it has cached.
+    size += sum(len(http.get(url).content) for url in urls if url.startswith(f"{base_url}/static/"))
+    print(page.url, size, "bytes")
+    if size >= 100_000:
+        problems.append(f"weighs {size} bytes")
     page.evaluate(Axe().axe_script)
     for theme, viewport in VIEWS.items():
         page.emulate_media(color_scheme=theme)
@@ -66,7 +70,7 @@ def test_every_page_is_accessible_small_and_fits_a_phone(sample_page, base_url):
     assert not problems, "\n".join(problems)
 
 
-def test_so_are_the_pages_for_secrets_confirmations_errors_and_signing_in(page, base_url):
+def test_the_pages_for_secrets_confirmations_errors_and_signing_in(page, base_url):
     page.goto("/endpoints")
     page.get_by_label("Slug").fill("w" * 60)
     page.get_by_role("button", name="Create endpoint").click()
