@@ -114,7 +114,7 @@ from visible_endpoints e, lateral (select * from queue_totals where endpoint_id 
 where e.sees_all or t.queue = any (e.queues);
 
 comment on view switchboard.totals is
-'Counters per queue that never fall, up to a minute late: created, claimed, completed, failed, released, expired,
+'Counters per queue that never fall, up to a minute late: created, claimed, completed, failed, released, asked, expired,
 revoked, charged (to a budget), nudged, refused:<reason>, attempt:<1 to 5+>, delivery:<source type>:<verdict> and
 hook:<reason>:<outcome>.';
 

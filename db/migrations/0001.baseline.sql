@@ -230,6 +230,7 @@ create table outbox (
     queue         text collate "C" not null,              -- '' for a test call
     reason        text not null
         check (reason in ('created', 'requeued', 'unblocked', 'reopened', 'stalled', 'missed', 'question', 'test')),
+    question_number integer,                              -- set if the reason is question
     tries         integer not null default 0,
     last_tried_at timestamptz,
     due_at        timestamptz,
@@ -440,7 +441,8 @@ create table operations (
 create type caller as (
     role     text,                                        -- agent, operator or administrator
     name     text,                                        -- the endpoint's slug, the person's name or the login
-    human_id uuid
+    human_id uuid,
+    token_id uuid                                         -- the token that it uses, or that started its session
 );
 
 -- What the function of an operation is given.

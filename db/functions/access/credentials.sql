@@ -129,17 +129,22 @@ declare
     v_token      text        := 'sbo_' || new_token();
     v_human      uuid        := requested_human(p_request);
     v_expires_at timestamptz := p_request.arguments->>'expires_at';
+    v_latest     timestamptz;
     v_id         uuid;
 begin
     if v_expires_at <= switchboard_private.now() then
         perform raise_invalid('expires_at', 'must be in the future');
     end if;
+    select c.expires_at into v_latest from credentials c where c.id = (p_request.caller).token_id;
+    if not found and (p_request.caller).token_id is not null then
+        perform raise_error('unauthenticated', 'the token has just been revoked; use another one');
+    end if;
     insert into credentials (kind, digest, human_id, name, created_at, expires_at)
     values ('token', hash_token(v_token), v_human, p_request.arguments->>'name', switchboard_private.now(),
-            v_expires_at)
-    returning id into v_id;
+            least(v_expires_at, v_latest))
+    returning id, expires_at into v_id, v_expires_at;
     perform write_audit(p_request, v_id::text, p_human_id => v_human);
-    return jsonb_build_object('id', v_id, 'token', v_token);
+    return jsonb_build_object('id', v_id, 'token', v_token, 'expires_at', v_expires_at);
 end $$;
 
 
@@ -155,17 +160,22 @@ $$;
 
 
 create or replace function switchboard_private.op_revoke_token(p_request request) returns jsonb
+language sql
+as $$ select revoke_credential(p_request, 'token') $$;
+
+
+create or replace function switchboard_private.revoke_credential(p_request request, p_kind text) returns jsonb
 language plpgsql
 as $$
 declare
     v_human uuid;
 begin
     delete from credentials c
-    where c.id = p_request.id and c.kind = 'token'
+    where c.id = p_request.id and c.kind = p_kind
       and ((p_request.caller).role = 'administrator' or c.human_id = (p_request.caller).human_id)
     returning c.human_id into v_human;
     if not found then
-        perform raise_not_found('token');
+        perform raise_not_found(p_kind);
     end if;
     perform write_audit(p_request, p_request.id::text, p_human_id => v_human);
     return jsonb_build_object('revoked', true);
@@ -178,9 +188,11 @@ language plpgsql
 as $$
 begin
     return (
-        select row(case when e.id is null then 'operator' else 'agent' end, coalesce(e.slug, h.name), h.id)::caller
+        select row(case when e.id is null then 'operator' else 'agent' end, coalesce(e.slug, h.name), h.id,
+                   case c.kind when 'token' then c.id else c.parent_id end)::caller
         from credentials c join humans h on h.id = c.human_id left join endpoints e on e.id = c.endpoint_id
         where c.digest = hash_token(p_credential) and c.kind <> 'link'
+          and (c.kind <> 'session' or session_end(c) > switchboard_private.now())
           and least(c.expires_at, e.active_until, 'infinity') > switchboard_private.now());
 end $$;
 

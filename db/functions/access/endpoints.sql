@@ -25,15 +25,17 @@ Errors: invalid_argument, not_found (person), conflict (the slug is taken).';
 
 
 create or replace function switchboard.update_endpoint(
-    p_endpoint          text,
-    p_queues            text[] default null,
-    p_operations        text[] default null,
-    p_channels          boolean default null,
-    p_lease_ttl_seconds integer default null,
-    p_expires_at        timestamptz default null,
-    p_retention_days    integer default null,
-    p_retention_rows    integer default null,
-    p_max_webhooks      integer default null)
+    p_endpoint             text,
+    p_queues               text[] default null,
+    p_operations           text[] default null,
+    p_channels             boolean default null,
+    p_lease_ttl_seconds    integer default null,
+    p_expires_at           timestamptz default null,
+    p_retention_days       integer default null,
+    p_retention_rows       integer default null,
+    p_max_webhooks         integer default null,
+    p_max_claim_seconds    integer default null,
+    p_webhook_source_types text[] default null)
 returns jsonb
 language sql security definer
 set search_path = switchboard_private, pg_temp
@@ -42,7 +44,8 @@ as $$
         'endpoint', p_endpoint, 'queues', p_queues, 'operations', p_operations, 'channels', p_channels,
         'lease_ttl_seconds', p_lease_ttl_seconds, 'expires_at', nullif(p_expires_at, 'infinity'),
         'never_expires', p_expires_at = 'infinity', 'retention_days', p_retention_days,
-        'retention_rows', p_retention_rows, 'max_webhooks', p_max_webhooks))->'endpoint'
+        'retention_rows', p_retention_rows, 'max_webhooks', p_max_webhooks, 'max_claim_seconds', p_max_claim_seconds,
+        'webhook_source_types', p_webhook_source_types))->'endpoint'
 $$;
 
 comment on function switchboard.update_endpoint is
@@ -52,7 +55,9 @@ p_operations: all that it may call. ''{default,create_todo}'' extends the defaul
 p_channels: refuse MCP 2026-07-28, so that Claude Code uses a revision with channels.
 p_lease_ttl_seconds: the default lease, initially 300. p_expires_at: ''infinity'' removes the expiry.
 p_retention_days (1 to 3,650) and p_retention_rows (up to 1,000,000; 0 for no limit): how much ended work is kept.
-p_max_webhooks: 0 to 50. Errors: invalid_argument, not_found, conflict (revoked).';
+p_max_webhooks: 0 to 50. p_webhook_source_types: the senders for which its agent may create webhooks.
+p_max_claim_seconds: how long a claim can last, including heartbeats.
+Errors: invalid_argument, not_found, conflict (revoked).';
 
 
 create or replace function switchboard.revoke_endpoint(p_endpoint text) returns jsonb
@@ -194,7 +199,8 @@ begin
 end $$;
 
 
--- Take this lock before changing an endpoint's settings, budgets, hooks or logins. Workers never take it.
+-- Take this lock before changing an endpoint's settings, budgets, hooks or logins.
+-- Claims and completions never take it.
 create or replace function switchboard_private.lock_endpoint(p_endpoint_id uuid) returns endpoints
 language sql
 as $$ select * from endpoints e where e.id = p_endpoint_id for no key update $$;

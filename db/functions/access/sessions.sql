@@ -73,28 +73,16 @@ as $$
     select jsonb_build_object('sessions', array(
         select jsonb_build_object('id', c.id, 'signed_in_with', c.name, 'created_at', c.created_at,
                                   'last_used_at', c.last_used_at, 'expires_at', c.expires_at)
-        from credentials c where c.human_id = person and c.kind = 'session' and c.expires_at > switchboard_private.now()
+        from credentials c
+        where c.human_id = person and c.kind = 'session' and session_end(c) > switchboard_private.now()
         order by c.created_at desc))
     from requested_human(p_request) person
 $$;
 
 
 create or replace function switchboard_private.op_revoke_session(p_request request) returns jsonb
-language plpgsql
-as $$
-declare
-    v_human uuid;
-begin
-    delete from credentials c
-    where c.id = p_request.id and c.kind = 'session'
-      and ((p_request.caller).role = 'administrator' or c.human_id = (p_request.caller).human_id)
-    returning c.human_id into v_human;
-    if not found then
-        perform raise_not_found('session');
-    end if;
-    perform write_audit(p_request, p_request.id::text, p_human_id => v_human);
-    return jsonb_build_object('revoked', true);
-end $$;
+language sql
+as $$ select revoke_credential(p_request, 'session') $$;
 
 
 create or replace function switchboard_private.op_revoke_sessions(p_request request) returns jsonb
@@ -158,15 +146,19 @@ as $$
 $$;
 
 
--- For the job prune: deletes expired links and sessions, and sessions that were not used for 7 days.
+create or replace function switchboard_private.session_end(p_session credentials) returns timestamptz
+language sql stable
+as $$ select least(p_session.expires_at, p_session.last_used_at + interval '7 days') $$;
+
+
+-- For the job prune: deletes the links and sessions that have ended.
 create or replace function switchboard_private.prune_sessions() returns integer
 language sql
 as $$
     with deleted as (
         delete from credentials where id in (
             select c.id from credentials c
-            where c.kind in ('link', 'session')
-              and least(c.expires_at, c.last_used_at + interval '7 days') <= switchboard_private.now()
+            where c.kind in ('link', 'session') and session_end(c) <= switchboard_private.now()
             for update skip locked)
         returning 1)
     select count(*)::integer from deleted

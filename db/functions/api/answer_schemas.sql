@@ -125,7 +125,7 @@ with answers (names, fields) as (values
     ('rotate_credential', 'credential string, url string'),
     ('list_audit', 'audit AuditEntry[]'),
     ('whoami', 'human Human'),
-    ('create_token', 'id uuid, token string'),
+    ('create_token', 'id uuid, token string, expires_at time?'),
     ('list_tokens', 'tokens Token[]'),
     ('list_sessions', 'sessions Session[]'),
     ('revoke_token revoke_session revoke_sessions', 'revoked boolean')

@@ -33,10 +33,10 @@ language plpgsql security definer
 set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off set timezone = 'UTC'
 as $$
 declare
-    v_caller caller := row('administrator', session_user, null)::caller;
+    v_caller caller := row('administrator', session_user, null, null)::caller;
 begin
     if p_as <> '' then
-        select 'operator', h.name, h.id into v_caller from find_human(p_as) h;
+        select 'operator', h.name, h.id, null into v_caller from find_human(p_as) h;
     end if;
     return run_operation(v_caller, p_operation, p_arguments, p_encrypted_secret);
 end $$;

@@ -1,4 +1,5 @@
 -- Retention: what the job prune deletes. Live todos are never deleted, and an event stays as long as its todo.
+-- A dead letter stays while a live todo waits for it. The audit log is kept for at least 30 days.
 -- Ids sort by time, so "older than" is a range of an index.
 
 -- Deletes up to p_limit rows of each kind and returns how many.
@@ -9,12 +10,13 @@ declare
     v_now         timestamptz := switchboard_private.now();
     v_cutoff      timestamptz := v_now - p_endpoint.retention_days * interval '24 hours';
     v_cutoff_id   uuid        := new_id(v_cutoff);
+    v_audit_id    uuid        := new_id(least(v_cutoff, v_now - interval '30 days'));
     v_week_ago_id uuid        := new_id(v_now - interval '7 days');
     v_count       integer;
 begin
     with old_audit as (
         delete from audit_log where ctid = any (array(
-            select a.ctid from audit_log a where a.endpoint_id = p_endpoint.id and a.id < v_cutoff_id limit p_limit))
+            select a.ctid from audit_log a where a.endpoint_id = p_endpoint.id and a.id < v_audit_id limit p_limit))
         returning 1
     ), old_calls as (
         delete from outbox where ctid = any (array(
@@ -78,6 +80,8 @@ begin
                 where t.endpoint_id = p_endpoint.id and t.status = s and t.finished_at is not null and t.id <= v_last_id
                   and (t.finished_at < p_cutoff
                        or (t.id <= v_excess_id and t.finished_at <= v_excess_at))
+                  and (t.status = 'done' or t.dependents is null
+                       or not exists (select from todos d where d.id = any (t.dependents) and d.finished_at is null))
                 order by t.id, t.queue  -- the order of todos_finished
                 limit p_limit for update skip locked) ended
             limit p_limit))

@@ -44,7 +44,7 @@ $$;
 
 
 -- The stalled queues that are reported to people: a ready todo has waited for two minutes, and nothing was claimed in
--- that time. Unlike the queues that get nudges, they need not have a notify hook.
+-- that time. Unlike the queues that get nudges, they need not have a notify hook or a trusted todo.
 create or replace function switchboard_private.unattended_queues(p_endpoint_ids uuid[])
 returns table (endpoint text, queue text, todo_id uuid, waiting_since timestamptz, nudges integer,
                last_nudged_at timestamptz)
@@ -56,7 +56,7 @@ declare
 begin
     return query
     select e.slug, q, t.id, t.waiting_since, coalesce(n.nudges, 0), n.last_nudged_at
-    from endpoints e cross join unnest(e.queues) q cross join oldest_trusted_todo(e, q) t
+    from endpoints e cross join unnest(e.queues) q cross join oldest_pending_todo(e, q) t
     left join queue_stall_nudges n on n.endpoint_id = e.id and n.queue = q
     where e.id = any (p_endpoint_ids) and e.active_until > v_now and t.waiting_since < v_since and has_room(e, q)
       and case  -- a claim is in one of three places; the cheapest to read comes first

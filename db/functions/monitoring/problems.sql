@@ -41,7 +41,7 @@ begin
     select jsonb_build_object('kind', 'question', 'summary', t.result->'question', 'since', t.due_at, 'queue', t.queue,
         'id', t.id, 'detail', t.title, 'choices', t.result->'choices', 'question_number', t.claims)
     from todos t
-    where t.endpoint_id = p_endpoint.id and t.status = 'blocked' and t.due_at is not null and t.blocked_by is null
+    where t.endpoint_id = p_endpoint.id and has_open_question(t)
     order by t.due_at limit 200;
 
     return query
@@ -51,13 +51,14 @@ begin
         'queue', t.queue, 'id', t.id, 'detail', t.title)
     from first_due_todos(p_endpoint.id, 'claimed') t where t.claimed_at < p_now - least('1 hour', 0.8 * v_longest);
 
-    -- Only the first 1,000 dependencies are checked. Todos that cannot continue soon become the oldest blocked ones.
+    -- Up to 2,000 dependencies are checked, and 20 of each todo. As other work is done, a todo that cannot continue
+    -- becomes one of the oldest, and its dead letter becomes one of its first dependencies.
     return query
     select jsonb_build_object('kind', 'blocked', 'since', min(d.created_at), 'queue', d.queue, 'count', count(*),
         'summary', count_text(count(*), 'todo is', 'todos are') || ' blocked by a dead letter',
         'id', b.id, 'detail', coalesce(b.title, 'The dead letter has been deleted.'))
-    from (select t.queue, t.created_at, unnest(t.blocked_by) as id
-          from first_due_todos(p_endpoint.id, 'blocked') t limit 1000) d
+    from (select t.queue, t.created_at, unnest(t.blocked_by[:20]) as id
+          from first_due_todos(p_endpoint.id, 'blocked') t limit 2000) d
     left join lateral (select t.id, t.title, t.status from todos t where t.id = d.id offset 0) b on true
     where b.status = 'dead_letter' or b.id is null
     group by d.queue, d.id, b.id, b.title;
@@ -104,27 +105,38 @@ end $$;
 
 
 -- One problem for each queue, with the three most frequent errors of its newest 100 dead letters. Those that were
--- discarded or that ended over a week ago need no attention.
+-- discarded or that ended over a week ago need no attention. Discarded ones are subtracted from the count; beyond
+-- the newest 100 they are not known, so the count is then an upper limit.
 create or replace function switchboard_private.dead_letter_problems(p_endpoint endpoints, p_now timestamptz)
 returns setof jsonb
 language plpgsql
 as $$
 begin
     return query
-    select jsonb_build_object('kind', 'dead_letters', 'summary', count_text(c.count, 'dead letter', 'dead letters'),
-        'since', min(g.since), 'queue', c.queue, 'count', c.count,
-        'errors', jsonb_agg(jsonb_build_object('error', g.error, 'count', g.count) order by g.count desc, g.error))
-    from current_counts(p_endpoint, 'dead_letter') c, lateral (
-        select newest.error, count(*), min(newest.finished_at) as since
-        from (select left(coalesce(result_text(t.result), ''), 120) collate "C" as error, t.finished_at
-              from todos t  -- for the use of BETWEEN, see read_todos
-              where t.endpoint_id = p_endpoint.id and t.status between 'dead_letter' and 'dead_letter'
-                and t.finished_at is not null and t.queue = c.queue
-              order by t.status desc, t.id desc limit least(c.count, 100)) newest
-        where newest.error <> 'discarded' and newest.finished_at > p_now - interval '7 days'
-        group by newest.error order by count(*) desc, newest.error limit 3) g
-    where c.queue = any (p_endpoint.queues)
-    group by c.queue, c.count;
+    with newest as (
+        select c.queue, c.count as total, d.*
+        from current_counts(p_endpoint, 'dead_letter') c, lateral (
+            select left(coalesce(result_text(t.result), ''), 120) collate "C" as error, t.finished_at,
+                   is_discarded(t.result) as discarded
+            from todos t  -- for the use of BETWEEN, see read_todos
+            where t.endpoint_id = p_endpoint.id and t.status between 'dead_letter' and 'dead_letter'
+              and t.finished_at is not null and t.queue = c.queue
+            order by t.status desc, t.id desc limit least(c.count, 100)) d
+        where c.queue = any (p_endpoint.queues)
+    ), counts as (
+        select queue, total, count(*) filter (where discarded) as discarded from newest group by queue, total
+    ), errors as (
+        select queue, error, count(*), min(finished_at) as since,
+               row_number() over (partition by queue order by count(*) desc, error) as rank
+        from newest where not discarded and finished_at > p_now - interval '7 days' group by queue, error)
+    select jsonb_build_object('kind', 'dead_letters', 'since', min(e.since), 'queue', c.queue,
+        'count', c.total - c.discarded,
+        'summary', concat(case when c.total > 100 then 'Up to ' end,
+                          count_text(c.total - c.discarded, 'dead letter', 'dead letters')),
+        'detail', 'Not counting ' || count_text(nullif(c.discarded, 0), 'that was', 'that were') || ' discarded.',
+        'errors', jsonb_agg(jsonb_build_object('error', e.error, 'count', e.count) order by e.rank))
+    from counts c join errors e on e.queue = c.queue and e.rank <= 3
+    group by c.queue, c.total, c.discarded;
 end $$;
 
 

@@ -70,13 +70,22 @@ as $$
 $$;
 
 
+create or replace function switchboard_private.oldest_pending_todo(p_endpoint endpoints, p_queue text)
+returns table (id uuid, waiting_since timestamptz)
+language sql stable
+as $$
+    select first.id, first.waiting_since from unnest(array[''] || p_endpoint.assignees) a,
+    lateral (select * from pending_todos(p_endpoint.id, p_queue, a) limit 1) first
+    order by first.waiting_since limit 1
+$$;
+
+
 create or replace function switchboard_private.oldest_pending_at(p_endpoint endpoints, p_queue text)
 returns timestamptz
 language plpgsql stable
 as $$
 begin
-    return (select min(first.waiting_since) from unnest(array[''] || p_endpoint.assignees) a,
-            lateral (select * from pending_todos(p_endpoint.id, p_queue, a) limit 1) first);
+    return (select t.waiting_since from oldest_pending_todo(p_endpoint, p_queue) t);
 end $$;
 
 

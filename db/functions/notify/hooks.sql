@@ -42,8 +42,7 @@ as $$
     select write_audit(p_request, p_request.id::text);
     update notify_hooks h
     set encrypted_secret = required_secret(p_request), previous_secret = h.encrypted_secret,
-        previous_until = switchboard_private.now() + interval '24 hours',
-        failing_since = null, disabled_until = null, last_error = null
+        previous_until = switchboard_private.now() + interval '24 hours', disabled_until = null
     where h.endpoint_id = (p_request.endpoint).id and h.id = p_request.id
     returning jsonb_build_object('hook', hook_json(h), 'signing_secret', null);
 $$;

@@ -99,15 +99,15 @@ A hook that has failed for a day is switched off and tried once an hour. Its fir
 
 
 create or replace function switchboard_private.add_hook_calls(
-    p_endpoint_id uuid, p_queue text, p_ids uuid[], p_reason text)
+    p_endpoint_id uuid, p_queue text, p_ids uuid[], p_reason text, p_question_number integer default null)
 returns void
 language plpgsql
 as $$
 declare
     v_now timestamptz := switchboard_private.now();
 begin
-    insert into outbox (endpoint_id, id, hook_id, todo_id, queue, reason, due_at)
-    select p_endpoint_id, new_id(v_now), h.id, given.id, p_queue, p_reason, v_now
+    insert into outbox (endpoint_id, id, hook_id, todo_id, queue, reason, due_at, question_number)
+    select p_endpoint_id, new_id(v_now), h.id, given.id, p_queue, p_reason, v_now, p_question_number
     from notify_hooks h, unnest(p_ids) given (id)
     where h.endpoint_id = p_endpoint_id and (h.queues is null or p_queue = any (h.queues))
       and hook_call_type(p_reason) = any (h.types)
@@ -185,7 +185,7 @@ begin
         return null;
     elsif p_call.reason = 'test' then
         null;  -- always sent
-    elsif (case p_call.reason when 'question' then (as_todo(v_todo)).blocked_on = 'answer'
+    elsif (case p_call.reason when 'question' then has_open_question(v_todo) and v_todo.claims = p_call.question_number
                 else v_todo.status = 'pending' and v_todo.queue = p_call.queue
                      and has_room(p_endpoint, p_call.queue) end) is not true then
         perform end_hook_call(p_call, 'skipped');
@@ -207,5 +207,5 @@ begin
         'kind', v_todo.kind, 'source', v_todo.source, 'summary', one_line(v_todo.title, 200),
         'endpoint', p_endpoint.slug, 'attempt', v_todo.attempt, 'created_at', v_todo.created_at,
         'question', v_todo.result->'question', 'choices', v_todo.result->'choices',
-        'question_number', case when p_call.reason = 'question' then v_todo.claims end));
+        'question_number', p_call.question_number));
 end $$;

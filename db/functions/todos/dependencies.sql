@@ -111,7 +111,7 @@ begin
 end $$;
 
 
--- "deleted" is a dead letter that was removed at the end of its retention.
+-- "deleted" is a dead letter that was pruned while the todo that waits for it was a dead letter too.
 create or replace function switchboard_private.blocking_todos(p_ids uuid[]) returns table (id uuid, status text)
 language sql stable
 as $$ select b, coalesce((select t.status::text from todos t where t.id = b), 'deleted') from unnest(p_ids) b $$;

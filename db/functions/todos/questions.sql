@@ -18,7 +18,7 @@ declare
     v_question jsonb       := checked_question(p_question, p_choices);
     v_todo     record;
 begin
-    select t.ctid as row_id, t.queue into v_todo from todos t
+    select t.ctid as row_id, t.queue, t.claims into v_todo from todos t
     where t.endpoint_id = v_endpoint.id and t.id = p_id and is_claimed_by(t, p_owner, p_lease_token)
     for no key update;
     if not found then
@@ -30,7 +30,7 @@ begin
     set status = 'blocked', due_at = v_now, attempt = t.attempt - 1, result = v_question,
         owner = null, lease_token = null, claimed_at = null, progress = null
     where t.ctid = v_todo.row_id;
-    perform add_hook_calls(v_endpoint.id, v_todo.queue, array[p_id], 'question'),
+    perform add_hook_calls(v_endpoint.id, v_todo.queue, array[p_id], 'question', v_todo.claims),
             pg_notify('switchboard_internal', 'outbox'), notify_reopened_queues(v_endpoint);
     return read_todo(v_endpoint.id, null, p_id);
 end $$;
@@ -54,7 +54,7 @@ begin
     perform read_todo(v_endpoint.id, null, p_id), check_active(v_endpoint), check_message('answer', p_answer),
             check_length('answered_by', p_answered_by, 100);
     select t.ctid as row_id, t.claims into v_todo from todos t
-    where t.endpoint_id = v_endpoint.id and t.id = p_id and (as_todo(t)).blocked_on = 'answer'
+    where t.endpoint_id = v_endpoint.id and t.id = p_id and has_open_question(t) is true
       and t.claims = coalesce(p_question_number, t.claims)
     for no key update;
     if not found then
@@ -101,11 +101,16 @@ as $$
         select t.result || jsonb_build_object('id', t.id, 'endpoint', endpoint_slug(e), 'queue', t.queue,
                                               'title', t.title, 'question_number', t.claims, 'asked_at', t.due_at)
         from unnest(p_request.endpoint_ids) e, lateral (
-            select * from todos
-            where endpoint_id = e and status = 'blocked' and due_at is not null and blocked_by is null
+            select * from todos asked where endpoint_id = e and has_open_question(asked)
             order by due_at limit page_size(p_request)) t
         order by t.due_at limit page_size(p_request)))
 $$;
+
+
+-- Every blocked todo has due_at. The condition lets a query use the index todos_due.
+create or replace function switchboard_private.has_open_question(p_todo todos) returns boolean
+language sql immutable
+as $$ select p_todo.status = 'blocked' and p_todo.due_at is not null and p_todo.blocked_by is null $$;
 
 
 create or replace function switchboard_private.checked_question(p_question text, p_choices text[]) returns jsonb

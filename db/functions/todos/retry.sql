@@ -23,6 +23,7 @@ end $$;
 
 comment on function switchboard.retry is
 'Makes a failed todo pending now, with all of its attempts available again, and returns it. Its history is kept.
+Its start time no longer applies. If it waits for other todos, it stays blocked until they are done.
 Errors: not_found, conflict (not failed, its idempotency key is in use, or the endpoint is not active). SPEC-0003.';
 
 
@@ -37,21 +38,22 @@ begin
     perform check_active(v_endpoint), check_queue(v_endpoint, p_queue);
     v_rows := array(
         with dead_letters as (
-            select t.ctid as row_id, t.id, t.idempotency_key as key from todos t
+            select t.ctid as row_id, t.id, t.idempotency_key as key, is_discarded(t.result) as discarded from todos t
             where t.endpoint_id = v_endpoint.id and t.status = 'dead_letter' and t.finished_at is not null
               and t.queue = p_queue and not exists (select from live_todo(t.endpoint_id, t.idempotency_key))
             for no key update skip locked)
         select d.row_id
         from (select *, row_number() over (partition by key order by id desc) as rank from dead_letters) d
-        where d.key is null or d.rank = 1
+        where (d.key is null or d.rank = 1) and not d.discarded
         order by d.id);
     perform retry_rows(v_endpoint, v_rows);
     return cardinality(v_rows);
 end $$;
 
 comment on function switchboard.retry_failed is
-'Retries all dead letters of a queue and returns how many. It skips those whose idempotency key is used by a live todo
-or by a newer dead letter. Errors: invalid_argument, forbidden (queue), not_found, conflict.';
+'Retries the dead letters of a queue and returns how many. It skips those that were discarded, and those whose
+idempotency key is used by a live todo or by a newer dead letter.
+Errors: invalid_argument, forbidden (queue), not_found, conflict.';
 
 
 create or replace function switchboard_private.retry_rows(p_endpoint endpoints, p_rows tid[]) returns void
@@ -139,3 +141,9 @@ begin
         result = jsonb_build_object('error', p_error)
     where t.ctid = any (p_rows);
 end $$;
+
+
+-- Whether a dead letter has the result that op_discard gives it.
+create or replace function switchboard_private.is_discarded(p_result jsonb) returns boolean
+language sql immutable
+as $$ select p_result is not distinct from '{"error": "discarded"}' $$;

@@ -78,3 +78,8 @@ select api('bob', 'create_token', jsonb_build_object('expires_at', clock() + '1 
 select expect_json('a token identifies its person', authenticate(:'token'), '{"name": "bob", "kind": "token"}');
 select advance_clock('1 hour');
 select expect_error('an expired token stops working', call(:'token', 'list_tokens'), 'unauthenticated');
+
+select create_endpoint('limited');
+select expect_json('update_endpoint limits claims and senders',
+    update_endpoint('limited', p_max_claim_seconds => 60, p_webhook_source_types => '{github}'),
+    '{"max_claim_seconds": 60, "webhook_source_types": ["github"]}');

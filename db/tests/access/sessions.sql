@@ -14,10 +14,16 @@ select is(sign_in(:'late_link'), null, 'and for ten minutes');
 select is(sign_in(:'session'), null, 'a session cannot start another one');
 select is(sign_in(credential), null, 'neither can an endpoint') from callers where name = 'agent';
 select is(prune(), 1, 'the expired link is pruned');
-select advance_clock('7 days'), prune();
+select advance_clock('7 days');
 select is(authenticate(:'session'), null, 'a session ends after 7 days without use');
-select sign_in(new_link()) as session, advance_clock('30 days') \gset
-select is(authenticate(:'session'), null, 'and after 30 days in any case');
+select is(api('ada', 'list_sessions'), '{"sessions": []}', 'it is no longer listed');
+select is(prune(), 1, 'and is pruned');
+select sign_in(new_link()) as session \gset
+select is(call(:'session', 'create_token')->'expires_at', 'null', 'a session from a link creates permanent tokens');
+select advance_clock('6 days'), authenticate(:'session') from generate_series(1, 4);
+select isnt(authenticate(:'session'), null, 'a session that is used continues');
+select advance_clock('6 days');
+select is(authenticate(:'session'), null, 'it ends after 30 days in any case');
 
 -- Tokens
 select sign_in(t->>'token') as session, t->>'id' as token_id from api('ada', 'create_token') t \gset
@@ -26,9 +32,13 @@ select api('ada', 'revoke_token', p_id => :'token_id');
 select is(authenticate(:'session'), null, 'which is revoked with it');
 select sign_in(t->>'token') as session, t->>'token' as token
 from api('ada', 'create_token', jsonb_build_object('expires_at', clock() + '1 hour')) t \gset
+select call(:'token', 'create_token')->>'token' as from_token,
+       call(:'session', 'create_token', '{"expires_at": "2040-01-01T00:00:00Z"}')->>'token' as from_session \gset
 select advance_clock('1 hour');
 select is(authenticate(:'session'), null, 'and expires with it');
 select is(sign_in(:'token'), null, 'an expired token is refused');
+select is(authenticate(:'from_token'), null, 'a token expires with the token that created it');
+select is(authenticate(:'from_session'), null, 'also if it was created in a session of that token');
 
 -- Identities
 select run('add_identity', '{"human": "ada", "issuer": "https://id", "account": "7"}') #>> '{identity,id}' as id \gset

@@ -50,3 +50,7 @@ select claim_next('small', 'w', p_limit => 3);
 select complete_batch('small', 'w', array[id_of('x'), id_of('y')]), advance_clock('1 minute');
 select fail('small', id_of('slow'), 'w', p_retry => false), prune();
 select expect('an old todo that has just ended is kept', $$ select title from list_todos('small') $$, 'y; slow');
+
+select update_endpoint('small', p_retention_days => 1), advance_clock('29 days'), prune();
+select expect_json('the audit log is kept for at least 30 days', api('ada', 'list_audit', '{"endpoint": "small"}'),
+    '{"audit": [{"operation": "vend_endpoint"}]}');

@@ -23,3 +23,7 @@ select complete('agent', id_of('a'), 'w');
 select is_empty('table stalled', 'so does a completed one');
 select aggregate_statistics(), advance_clock('2 minutes');
 select expect('two minutes later, the queue is stalled again', 'table stalled', 'inbox, 1');
+
+select claim('agent', id_of('b'), 'w'), receive_delivery(token, '{}', '{}') from add_webhook('open');
+select advance_clock('3 minutes');
+select expect('todos from an open webhook stall a queue too', 'select queue from stalled', 'inbox');

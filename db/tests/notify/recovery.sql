@@ -21,3 +21,7 @@ select expect_json('it has one try', api('ada', 'list_hook_calls', '{"limit": 1}
     '{"calls": [{"reason": "test", "outcome": "failed", "tries": 1, "error": "404"}]}');
 select api('ada', 'test_notify_hook', p_id => :'hook'), send_hook_calls(), advance_clock('5 seconds');
 select is(send_hook_calls(), 'created d', 'a successful test enables the hook');
+
+select add_todos('e'), send_hook_calls('503');
+select expect_json('a new secret does not hide a failure', api('ada', 'rotate_notify_hook', p_id => :'hook'),
+    '{"hook": {"status": "failing", "last_error": "503"}}');

@@ -35,6 +35,8 @@ select expect_json('the next claim has the conversation', api('agent', 'claim_ne
 select ask('agent', id_of('a'), 'agent', 'Deploy?');
 select expect_error('a repeated answer does not answer the next question',
     api('ada', 'answer', '{"answer": "Yes", "question_number": 1}', id_of('a')), 'conflict');
+select advance_clock('1 minute');
+select is(send_hook_calls(), 'question a', 'the repeated call for an old question does not send the new one');
 
 select answer('agent', id_of('a'), repeat('y', 2000)), claim('agent', id_of('a'), 'w'),
        ask('agent', id_of('a'), 'w', lpad(n::text, 2000, 'x'))
@@ -44,3 +46,7 @@ select api('agent', 'claim_next') as claimed \gset
 select expect_json('a long conversation keeps its end', :'claimed',
     '{"todo": {"conversation": [{"answer": "Last"}], "conversation_truncated": true}}');
 select cmp_ok(length(:'claimed'), '<', 9000, 'and is bounded');
+
+select aggregate_statistics();
+select expect('the metrics count the attempts that asked',
+    $$ select name, value from metrics('totals') where labels->>'outcome' = 'asked' $$, 'todos_completed_total, 14');

@@ -26,7 +26,9 @@ ACTIONS = {
     "release_quarantined": Action("Release from quarantine", "The todo was moved to its queue."),
     # Queues
     "retry_failed": Action(
-        "Retry dead letters", "The dead letters are pending again.", "All dead letters of this queue become pending."
+        "Retry dead letters",
+        "The dead letters were retried, except discarded ones.",
+        "The dead letters of this queue become pending, except those that were discarded.",
     ),
     "pause_queue": Action("Pause", "The queue is paused."),
     "resume_queue": Action("Resume", "The queue was resumed."),
