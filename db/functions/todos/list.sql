@@ -138,30 +138,17 @@ set plan_cache_mode = force_generic_plan set enable_sort = off set enable_increm
 as $$
 begin
     return query
+    with matching as not materialized (
+        select * from todos t
+        where t.endpoint_id = p_endpoint_id and t.id > p_after and is_in_queues(t.queue, p_queues))
     select listed.id from unnest(p_statuses) s, lateral (
-        select t.id from todos_with_status(p_endpoint_id, s, p_after) t
-        where t.id > p_after and is_in_queues(t.queue, p_queues)
-        limit case when s in ('done', 'dead_letter') then p_limit end) listed
+        (select id from matching where status = 'pending' and s = 'pending' order by assignee, queue, queued_at)
+        union all
+        (select id from matching where status = s and due_at is not null order by due_at)
+        union all
+        (select id from matching where status = s and finished_at is not null order by id, queue limit p_limit)) listed
     order by listed.id limit p_limit;
 end $$;
-
-
--- Live todos come in no order. Ended ones come oldest first, starting after p_ended_after. Inlined into its callers.
-create or replace function switchboard_private.todos_with_status(
-    p_endpoint_id uuid, p_status todo_status, p_ended_after uuid)
-returns setof todos
-language sql stable
-as $$
-    (select * from todos t where t.endpoint_id = p_endpoint_id and t.status = 'pending' and p_status = 'pending'
-     order by t.assignee, t.queue, t.queued_at)
-    union all
-    (select * from todos t where t.endpoint_id = p_endpoint_id and t.status = p_status and t.due_at is not null
-     order by t.due_at)
-    union all
-    (select * from todos t
-     where t.endpoint_id = p_endpoint_id and t.status = p_status and t.finished_at is not null and t.id > p_ended_after
-     order by t.id, t.queue)
-$$;
 
 
 -- Null allows any queue. The BETWEEN lets an index check for a single queue, which is much faster than a filter.

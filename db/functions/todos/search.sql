@@ -7,7 +7,7 @@ create or replace function switchboard_private.search_todos(
 returns uuid[]
 language plpgsql stable
 set plan_cache_mode = force_custom_plan  -- removes the comparisons that this search does not need
-set enable_sort = off set enable_incremental_sort = off
+set enable_indexscan = off               -- a bitmap scan reads each page once
 as $$
 declare
     v_from     uuid;
@@ -25,14 +25,15 @@ begin
     end if;
 
     v_from := search_start(p_endpoint_ids, p_statuses);
-    return array(select t.id from unnest(p_endpoint_ids) e, unnest(p_statuses) s, lateral (
-        select c.id from todos_with_status(e, s, v_from) c
-        where is_in_queues(c.queue, p_queues)
-          and (c.idempotency_key = p_search or strpos(c.id::text, v_id_part) > 0
-               -- "C" is several times faster, but knows only the letters A to Z.
-               or case when v_is_ascii then lower(searched_text(c) collate "C") like all (v_patterns)
-                       else lower(searched_text(c) collate "default") like all (v_patterns) end)
-        offset 0) t);
+    return array(
+        select t.id from todos t
+        where t.endpoint_id = any (p_endpoint_ids) and t.status = any (p_statuses) and is_in_queues(t.queue, p_queues)
+          and ((t.status = 'pending' and 'pending' = any (p_statuses)) or t.due_at is not null
+               or (t.finished_at is not null and t.id > v_from))
+          and (t.idempotency_key = p_search or strpos(t.id::text, v_id_part) > 0
+               -- "C" is faster, but knows only the letters A to Z.
+               or case when v_is_ascii then lower(searched_text(t) collate "C") like all (v_patterns)
+                       else lower(searched_text(t) collate "default") like all (v_patterns) end));
 end $$;
 
 
@@ -51,6 +52,7 @@ create or replace function switchboard_private.search_start(p_endpoint_ids uuid[
 returns uuid
 language plpgsql stable
 set plan_cache_mode = force_generic_plan
+set enable_indexscan = on set enable_sort = off set enable_incremental_sort = off
 as $$
 declare
     v_positions uuid[] := array(select older from unnest(p_endpoint_ids) e, unnest(p_statuses) s,

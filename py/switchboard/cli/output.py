@@ -32,7 +32,7 @@ COLUMNS = {
     "refused_deliveries": "received_at reason webhook_id endpoint id",
     "self_feeding_queues": "endpoint queue count actor webhook_id",
     "throughput": "endpoint queue completed",
-    "todos": "id state blocked_on title "
+    "todos": "id state blocked_on title reason "
     "payload result queue endpoint attempt created_at owner next_retry_at available_at",
     "webhooks": "id endpoint queue source_type quarantine ignored created_at",
 }
