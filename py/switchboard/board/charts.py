@@ -58,12 +58,12 @@ def bars(values: list[int], top: int, below: list[int] | None = None) -> str:
 
 
 def line(values: Sequence[float | None], top: float) -> str:
-    """None leaves a gap. A point between two gaps becomes a dot."""
+    """Values of None are skipped. A single point becomes a dot."""
     path = ""
     for x, value in enumerate(values):
         if value is not None:
             point = f"{x}.5 {100 - 100 * value / top:.0f}"
-            path += f"L{point}" if x and values[x - 1] is not None else f"M{point}h0"
+            path += f"L{point}" if path else f"M{point}h0"
     return path
 
 
