@@ -146,7 +146,7 @@ async def measure_delays(client: httpx2.AsyncClient) -> list[float]:
     delays = []
     async with client.stream("GET", "/live/") as response:
         lines = response.aiter_lines()
-        for _ in range(7):
+        for _ in range(5):
             started = time.monotonic()
             run("pause_queue", endpoint="agent-0", queue="tickets", reason=str(started))
             while str(started) not in await anext(lines):

@@ -36,10 +36,12 @@ begin
     if p_status = 'pending' then  -- only this index is ordered by queue, so that each queue has its own limit
         return query
         with stored as (select * from queue_counts s where s.endpoint_id = p_endpoint.id and s.status = p_status)
-        select coalesce(q.queue, s.queue),
-               case when counted < v_limit then counted else greatest(counted, s.count) end
-        from unnest(p_endpoint.queues || '{quarantine}') q (queue) full join stored s using (queue),
-             count_pending(p_endpoint, coalesce(q.queue, s.queue), v_limit) counted;
+        select q.name, case when counted < q.enough then counted else greatest(counted, q.stored) end
+        from (select coalesce(granted, s.queue), s.count,  -- for a long queue, only check that it has not been emptied
+                     case when s.count >= v_limit then 100 else v_limit end
+              from unnest(p_endpoint.queues || '{quarantine}') granted
+              full join stored s on s.queue = granted) q (name, stored, enough),
+             count_pending(p_endpoint, q.name, q.enough) counted;
         return;
     end if;
     return query
@@ -118,6 +120,7 @@ end $$;
 
 create or replace function switchboard_private.op_get_statistics(p_request request) returns jsonb
 language plpgsql
+set plan_cache_mode = force_generic_plan
 as $$
 declare
     v_period text        := coalesce(p_request.arguments->>'period', 'hour');

@@ -10,8 +10,6 @@ select aggregate_statistics(), add_todos('a', 'reviews');
 select expect('maintenance counts the rest', 'table counts', 'inbox, 1010, 1010; reviews, 1, 0');
 select advance_clock('1 minute');
 select count(complete('agent', id, 'w')) from claim_next('agent', 'w', '{inbox}', p_limit => 20);
-select expect('small numbers are always current', 'table counts', 'inbox, 990, 1010; reviews, 1, 0');
-
 select aggregate_statistics(), advance_clock('30 seconds'), claim('agent', id_of('a'), 'w'), aggregate_statistics();
 select expect_json('the newest interval of the last ' || period,
     api('ada', 'get_statistics', jsonb_build_object('period', period)) #> '{intervals,-1}',
@@ -21,3 +19,8 @@ select advance_clock('1 day');
 select is(api('ada', 'get_statistics', '{"period": "day"}')->'throughput', '[]', 'a day later, the last day is empty');
 select expect_json('the week is not', api('ada', 'get_statistics', '{"period": "week"}'),
     '{"throughput": [{"queue": "inbox", "completed": 20}]}');
+
+select count(create_todo('agent', 'inbox', 'x')) from generate_series(1, 15);
+select aggregate_statistics();
+select count(*) from generate_series(1, 10) n, claim_next('agent', 'w' || n, '{inbox}', p_limit => 100);
+select expect('a queue that was emptied shows it at once', 'table counts', 'inbox, 5, 1010; reviews, 0, 0');

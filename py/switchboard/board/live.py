@@ -22,7 +22,8 @@ from switchboard.operations import Json, Operations
 from switchboard.server.listener import Listener
 
 MAX_STREAMS_PER_PERSON = 100
-LOAD_SHARE = 0.2
+LOAD_SHARE = 0.15
+MAX_PAUSE_SECONDS = 10
 REFRESH_SECONDS = 10  # also without a change: this updates "5 min ago" and keeps the connection open
 CSRF_PLACEHOLDER = secrets.token_hex(16)  # each stream puts the token of its own session there
 
@@ -77,7 +78,7 @@ class LiveUpdates:
             if page.event is not sent:
                 sent = page.event
                 yield sent
-            await asyncio.sleep(page.load_at - time.monotonic())
+            await asyncio.sleep(min(page.load_at - time.monotonic(), 2))  # also to notice a shutdown
 
     async def _update(self, page: SharedPage, visit: Visit, load: Load, render: Render) -> None:
         started = time.monotonic()
@@ -86,5 +87,5 @@ class LiveUpdates:
             page.session_ids = frozenset(session["id"] for session in (await visit.call("list_sessions"))["sessions"])
             html = render(data | {"csrf_token": CSRF_PLACEHOLDER})
             page.data, page.event, page.render_at = data, f"data: {json.dumps(html)}\n\n", started + REFRESH_SECONDS
-        pause = (time.monotonic() - started) * len(self._pages) / LOAD_SHARE
-        page.load_at = time.monotonic() + min(max(pause, 1), 5)
+        pause = min((time.monotonic() - started) / LOAD_SHARE, 1) * len(self._pages)
+        page.load_at = time.monotonic() + min(max(pause, 1), MAX_PAUSE_SECONDS)

@@ -38,13 +38,13 @@ async def queue(visit: Visit, slug: str, name: str) -> Json:
 
 
 async def top_problems(visit: Visit, max_age: float = 0) -> Json:
-    return await visit.call_cached(max_age, "list_problems", limit=2)
+    return await visit.call_cached(max_age, "list_problems", limit=3)
 
 
 async def read_queues(visit: Visit, slug: str | None = None, name: str | None = None) -> Json:
     """The statistics of the chosen period, and the queues with their throughput in it."""
     period = visit.request.query_params.get("period")
-    statistics = await visit.call_cached(15, "get_statistics", endpoint=slug, queue=name, period=period)
+    statistics = await visit.call_cached(30, "get_statistics", endpoint=slug, queue=name, period=period)
     throughput = {(row["endpoint"], row["queue"]): row for row in statistics["throughput"]}
     rows = [
         row | throughput.get((row["endpoint"], row["queue"]), {"completed": 0})

@@ -25,7 +25,7 @@ class Page:
         slugs = {endpoint["id"]: endpoint["slug"] for endpoint in common["endpoints"]}
         data = await self.function(visit, **visit.request.path_params)
         if "problem_count" not in data:
-            common["problem_count"] = (await overview.top_problems(visit, max_age=5))["total"]
+            common["problem_count"] = (await overview.top_problems(visit, max_age=10))["total"]
         return common | {"slugs": slugs} | data
 
 
