@@ -62,6 +62,8 @@ from (values
 select is(play('comment ' || repeat('claim comment complete ', 9)), '', 'nine rounds are not reported');
 select is(play('claim comment complete'), 'bot, 10', 'ten are');
 select is(subjects, '{agent/inbox}', 'doctor names the queue') from diagnose() where name = 'loops';
+select expect_json('it needs attention', api('ada', 'list_problems'),
+    '{"problems": [{"kind": "loop", "detail": "10 todos in a row came from bot."}]}');
 select is(api('bob', 'get_health')->'self_feeding_queues', '[]', 'other people do not see it');
 select api('ada', 'update_webhook', '{"ignore_actors": ["bot"]}', :'webhook');
 select is_empty('table loops', 'ignoring the actor ends the warning');

@@ -257,6 +257,19 @@ def test_revoking_leaves_the_backlog_to_maintenance(large: Session) -> None:
     assert large.value("select sum(pending) from queues") == PENDING - 1000
 
 
+def test_the_overview_does_not_read_all_todos(large: Session) -> None:
+    def buffers() -> int:
+        return sum(measure(large, "run(%s)", name)[0] for name in ("list_problems", "list_queues", "list_claims"))
+
+    def grow(count: int) -> int:
+        for status, due_in in ("pending", None), ("dead_letter", None), ("claimed", "1 hour"), ("retrying", "1 hour"):
+            load(large, count, status, "1 minute", due_in, queues=["short"])
+        return min(buffers(), buffers())  # the first call makes the plans
+
+    before = grow(1000)
+    assert grow(8000) < 1.5 * before
+
+
 def run_job(db: Session, job: str) -> int:
     start = time.monotonic()
     count = db.value(f"select {job}()")
