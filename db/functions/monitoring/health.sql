@@ -62,8 +62,10 @@ begin
       and case  -- a claim is in one of three places; the cheapest to read comes first
           when (select c.last_at from queue_totals c
                 where c.endpoint_id = e.id and c.queue = q and c.counter = 'claimed') > v_since then false
-          when exists (select from claimed_todos(e.id) c where c.queue = q and c.claimed_at > v_since) then false
           when t.id is not null then (e.id, q) not in (
+              select c.endpoint_id, c.queue from unnest(p_endpoint_ids) own, first_due_todos(own, 'claimed') c
+              where c.claimed_at > v_since
+              union
               select a.endpoint_id, a.queue from activity a
               where a.endpoint_id = any (p_endpoint_ids) and a.claimed_at > v_since) end;
 end $$;

@@ -19,7 +19,7 @@ from switchboard.board.pages import PAGES, Page
 from switchboard.board.rendering import SECURITY_HEADERS, Renderer
 from switchboard.board.sessions import Cookie, check_csrf_token, csrf_token
 from switchboard.board.sign_in import SignIn
-from switchboard.board.visit import Visit
+from switchboard.board.visit import Visit, is_live
 from switchboard.config import Settings
 from switchboard.errors import ApiError
 from switchboard.operations import Json, Operations
@@ -87,8 +87,6 @@ class Board:
 
     async def _show(self, page: Page, visit: Visit) -> Response:
         context = await page.load(visit)
-        if is_live(visit.request):
-            return self._render(visit, page.template, context | {"fragment": True})
         notice = self._notice.get(visit.request)
         completed = ACTIONS.get(notice) or read_bulk_notice(notice)
         response = self._render(visit, page.template, context | {"completed": completed})
@@ -135,11 +133,6 @@ class Board:
             "query": dict(visit.request.query_params),
         }
         return self._renderer.page(template, common | context, error)
-
-
-def is_live(request: Request) -> bool:
-    """Whether this is a stream, or an open page that fetches itself again."""
-    return request.method != "POST" and (request.url.path.startswith("/live/") or "x-fragment" in request.headers)
 
 
 def path_and_query(request: Request) -> str:

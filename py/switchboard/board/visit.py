@@ -27,7 +27,7 @@ class Visit:
 
     async def call_cached(self, seconds: float, operation: str, /, **arguments: object) -> Json:
         """Like call, but a live update may get an answer that is this many seconds old. Do not modify it."""
-        max_age = seconds if self.request.url.path.startswith("/live/") else 0
+        max_age = seconds if is_live(self.request) else 0
         key = f"{self.caller.id} {operation} {arguments}"
         return await self.cache.get(key, max_age, lambda: self.call(operation, **arguments))
 
@@ -35,3 +35,7 @@ class Visit:
         """Like call, with the named parameters of the address as further arguments."""
         query = parse_arguments(self.request.query_params, self.register[operation]["input_schema"])
         return await self.call(operation, **{name: query.get(name) for name in names}, **arguments)
+
+
+def is_live(request: Request) -> bool:
+    return request.url.path.startswith("/live/")

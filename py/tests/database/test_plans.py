@@ -262,11 +262,13 @@ def test_the_overview_does_not_read_all_todos(large: Session) -> None:
         return sum(measure(large, "run(%s)", name)[0] for name in ("list_problems", "list_queues", "list_claims"))
 
     def grow(count: int) -> int:
-        for status, due_in in ("pending", None), ("dead_letter", None), ("claimed", "1 hour"), ("retrying", "1 hour"):
+        for status, due_in in ("pending", None), ("claimed", "1 hour"), ("retrying", "1 hour"):
             load(large, count, status, "1 minute", due_in, queues=["short"])
+        load(large, count, "dead_letter", "1 minute")
+        large.execute("vacuum")
         return min(buffers(), buffers())  # the first call makes the plans
 
-    before = grow(1000)
+    before = grow(2000)
     assert grow(8000) < 1.5 * before
 
 

@@ -1,4 +1,4 @@
-// Fetches the page again whenever the server says that it has changed.
+// Receives the new HTML of the page whenever its data has changed.
 
 import { regions, updateRegions } from "./regions.js";
 
@@ -6,8 +6,6 @@ const RECONNECT_MILLISECONDS = 3000;
 
 const offlineNotice = document.getElementById("offline");
 let stream, reconnectTimer;
-let isFetching = false;
-let isOutdated = false;
 
 // A hidden tab has no stream: over HTTP/1.1, browsers allow only six connections to a server.
 function connect() {
@@ -15,31 +13,20 @@ function connect() {
   clearTimeout(reconnectTimer);
   if (document.hidden) return;
   stream = new EventSource(document.body.dataset.stream + location.search);
-  stream.onmessage = refresh;
-  stream.onerror = () => {
-    stream.close();
-    reconnectTimer = setTimeout(connect, RECONNECT_MILLISECONDS);
-    refresh(); // finds out whether the session has ended
+  stream.onmessage = (event) => {
+    offlineNotice.hidden = true;
+    updateRegions(new DOMParser().parseFromString(JSON.parse(event.data), "text/html"));
   };
+  stream.onerror = reconnect;
 }
 
-async function refresh() {
-  isOutdated = true;
-  if (isFetching) return;
-  isFetching = true;
-  while (isOutdated) {
-    isOutdated = false;
-    offlineNotice.hidden = await fetchRegions().catch(() => false);
-  }
-  isFetching = false;
-}
-
-async function fetchRegions() {
-  const response = await fetch(location.href, { headers: { "X-Fragment": "1" }, signal: AbortSignal.timeout(30000) });
-  if (response.status === 401) location.replace(location.pathname + location.search);
-  if (!response.ok) return false;
-  updateRegions(new DOMParser().parseFromString(await response.text(), "text/html"));
-  return true;
+async function reconnect() {
+  stream.close();
+  reconnectTimer = setTimeout(connect, RECONNECT_MILLISECONDS);
+  // An EventSource does not say why it failed. If the session has ended, the page redirects to the sign-in form.
+  const response = await fetch(location.href, { method: "HEAD", redirect: "manual" }).catch(() => null);
+  if (response?.type === "opaqueredirect") location.replace(location.pathname + location.search);
+  else offlineNotice.hidden = false;
 }
 
 if (regions.length > 0) {
