@@ -46,7 +46,8 @@ begin
     set created_at = created_at - interval '50 minutes', finished_at = finished_at - interval '12 minutes',
         pending_since = pending_since - case queue when 'github' then interval '50 minutes' else '0' end,
         claimed_at = claimed_at - case status when 'claimed' then random() * interval '90 s' else '14 minutes' end,
-        due_at = due_at + '10 minutes', counted_claims = claims;
+        due_at = due_at + case status when 'blocked' then interval '-12 minutes' else '10 minutes' end,
+        counted_claims = claims;
     update attempts set claimed_at = claimed_at - interval '14 minutes', ended_at = ended_at - interval '12 minutes';
     update credentials set last_used_at = now() where endpoint_id in (select id from endpoints where slug <> 'agent');
 
