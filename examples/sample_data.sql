@@ -83,7 +83,7 @@ begin
            4 + done + 3 * cos(age * pi() / 720)
     from (select id, queue, age, floor(random() + rate * (1.2 + cos((age - 150) * pi() / 720)) * 2 * random()) as done,
                  (random() < rate / 20)::integer as failed
-          from sample_queues, generate_series(1, 7 * 1440) age where queue <> 'github' or age > 50) minutes
+          from sample_queues, generate_series(0, 7 * 1440) age where queue <> 'github' or age > 50) minutes
     on conflict do nothing;
     insert into queue_statistics (endpoint_id, span, minute, queue, created, claimed, completed, failed,
                                   seconds_waited, seconds_worked, pending)
