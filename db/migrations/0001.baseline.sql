@@ -215,6 +215,8 @@ create table notify_hooks (
     previous_secret  bytea,
     previous_until   timestamptz,                         -- the previous secret is used until then
     created_at       timestamptz not null,
+    recent_tries     timestamptz[],                       -- the last 120, newest first; for the rate limit
+    last_success_at  timestamptz,
     failing_since    timestamptz,
     disabled_until   timestamptz,                         -- set while it is switched off: when it is tried again
     last_error       text,                                -- null after a success

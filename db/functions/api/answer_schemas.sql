@@ -46,7 +46,7 @@ with answers (names, fields) as (values
         in_quarantine boolean?, actor string?'),
     ('RefusedDelivery', 'id uuid, endpoint string, endpoint_id uuid, webhook_id uuid, received_at time, reason string'),
     ('NotifyHook', 'id uuid, endpoint_id uuid, url string, queues string[]?, types string[], failing_since time?,
-        status string, last_error string?, calls_pending integer, created_at time'),
+        status string, last_error string?, calls_pending integer, last_success_at time?, created_at time'),
     ('HookCall', 'id uuid, todo_id uuid?, queue string?, reason string, outcome string, tries integer,
         last_tried_at time?, error string?'),
     ('Endpoint', 'id uuid, human_id uuid, slug string, queues string[], operations string[], assignees string[],

@@ -106,7 +106,7 @@ language sql stable
 as $$
     select jsonb_build_object(
         'id', p_hook.id, 'endpoint_id', p_hook.endpoint_id, 'url', regexp_replace(p_hook.url, '[?].*', '?…'),
-        'queues', p_hook.queues, 'failing_since', p_hook.failing_since,
+        'queues', p_hook.queues, 'failing_since', p_hook.failing_since, 'last_success_at', p_hook.last_success_at,
         'status', case when p_hook.disabled_until is not null then 'disabled'
                        when p_hook.failing_since is not null then 'failing' else 'ok' end,
         'last_error', p_hook.last_error, 'calls_pending', count_pending_calls(p_hook, 10000),

@@ -24,7 +24,7 @@ begin
                  from outbox o
                  where o.endpoint_id = e.id and o.hook_id = h.id and o.queue = q and o.due_at <= v_now
                  order by o.due_at limit 100) c
-        where e.active_until > v_now and (h.disabled_until is null or h.disabled_until <= v_now or q = '')
+        where e.active_until > v_now and (may_call_hook(h, v_now) or q = '')
         order by c.turn + cardinality(array_positions(p_sending, h.id)), random()
     loop
         exit when v_taken >= least(coalesce(p_limit, 10), 100);
@@ -74,9 +74,9 @@ begin
     elsif p_error is null then
         perform end_hook_call(v_call, 'delivered');
         update notify_hooks h
-        set failing_since = null, disabled_until = null, last_error = null,
+        set last_success_at = v_now, failing_since = null, disabled_until = null, last_error = null,
             missed_due_at = case when h.missed_due_at is not null then v_now end
-        where h.endpoint_id = v_endpoint.id and h.id = v_call.hook_id and h.failing_since is not null;
+        where h.endpoint_id = v_endpoint.id and h.id = v_call.hook_id;
         return;
     end if;
 
@@ -118,6 +118,14 @@ end $$;
 create or replace function switchboard_private.hook_call_type(p_reason text) returns text
 language sql immutable
 as $$ select case p_reason when 'test' then 'hook.test' when 'question' then 'todo.question' else 'todo.ready' end $$;
+
+
+-- To protect its receiver, a hook gets at most 120 tries in any minute. A disabled hook gets one an hour.
+create or replace function switchboard_private.may_call_hook(p_hook notify_hooks, p_now timestamptz) returns boolean
+language sql stable
+as $$
+    select coalesce(greatest(p_hook.recent_tries[120] + interval '1 minute', p_hook.disabled_until) <= p_now, true)
+$$;
 
 
 -- A hook that has missed calls gets one call for each queue that still has ready todos. If that call fails too,
@@ -190,10 +198,12 @@ begin
                      and has_room(p_endpoint, p_call.queue) end) is not true then
         perform end_hook_call(p_call, 'skipped');
         return null;
-    elsif p_hook.disabled_until is not null then  -- only one call an hour
-        update notify_hooks set disabled_until = v_now + interval '1 hour'
+    else
+        update notify_hooks
+        set recent_tries   = v_now || recent_tries[:119],
+            disabled_until = case when disabled_until is not null then v_now + interval '1 hour' end
         where ctid = (select h.ctid from notify_hooks h
-                      where h.endpoint_id = p_endpoint.id and h.id = p_hook.id and h.disabled_until <= v_now
+                      where h.endpoint_id = p_endpoint.id and h.id = p_hook.id and may_call_hook(h, v_now)
                       for update skip locked);
         if not found then
             return null;

@@ -23,7 +23,7 @@ COLUMNS = {
     "claims": "id owner title claimed_at lease_expires_at endpoint queue progress",
     "endpoints": "slug queues active connected expires_at last_seen_at id",
     "events": "id received_at event_type actor endpoint queue source_type bytes todo_id",
-    "hooks": "id status url calls_pending endpoint failing_since queues",
+    "hooks": "id status url calls_pending endpoint last_success_at failing_since queues",
     "intervals": "start created claimed completed failed pending seconds_waited seconds_worked",
     "problems": "kind endpoint queue summary since detail id",
     "questions": "id question choices endpoint queue title asked_at",
