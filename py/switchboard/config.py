@@ -37,6 +37,7 @@ class Settings(BaseSettings):
     hook_allowed_networks: str = ""
     pool_size: int = Field(default=10, ge=1)
     rate_limit: int = Field(default=200, ge=1)
+    webhook_max_mib: int = Field(default=5, ge=1, le=25)
     oidc_issuer: str = ""
     oidc_client_id: str = ""
     oidc_client_secret: str = Field(default="", repr=False)

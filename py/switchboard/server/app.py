@@ -38,7 +38,7 @@ def create_app(settings: Settings, listener: Listener) -> Starlette:
     limits = RateLimits(settings.rate_limit)
     operations = Operations(database, keyring, settings.base_url)
     mcp = McpTransport(operations, listener, limits)
-    webhooks = IncomingWebhooks(database, keyring, limits)
+    webhooks = IncomingWebhooks(database, keyring, limits, settings.webhook_max_mib * 1024 * 1024)
 
     @asynccontextmanager
     async def lifespan(_: Starlette) -> AsyncIterator[None]:

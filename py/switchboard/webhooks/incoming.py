@@ -17,7 +17,6 @@ from switchboard.webhooks.signatures import Delivery, VerificationError, verify
 
 log = logging.getLogger(__name__)
 
-MAX_BODY_BYTES = 5 * 1024 * 1024
 SECRET_HEADER = re.compile("signature|hmac|auth|cookie|token|secret|key|passw|credential|session|jwt")
 REDACTED = "[redacted]"
 
@@ -27,11 +26,12 @@ class IncomingWebhooks:
     database: Database
     keyring: Keyring
     limits: RateLimits
+    max_body_bytes: int
 
     async def receive(self, request: Request) -> JSONResponse:
         token = request.path_params["token"]
         endpoint_id, webhook_id, source_type, secrets = await self._find_webhook(request, token)
-        delivery = Delivery(token, request.headers, await read_body(request, MAX_BODY_BYTES))
+        delivery = Delivery(token, request.headers, await read_body(request, self.max_body_bytes))
         try:
             verify(source_type, delivery, secrets)
         except VerificationError as reason:

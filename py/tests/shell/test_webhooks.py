@@ -127,6 +127,12 @@ def test_a_large_body_is_refused_before_it_ends(agent):
         assert upload.recv(12) == b"HTTP/1.1 413"
 
 
+@pytest.mark.slow
+def test_the_limit_for_bodies_can_be_raised(admin, start_server):
+    sender = admin.vend(start_server(webhook_max_mib=25)).create_webhook()
+    assert sender.deliver(b'{"text": "%b"}' % (b"x" * 25_000_000)).status_code == 202
+
+
 def test_slow_uploads_do_not_block_deliveries(agent, base_url):
     sender = agent.create_webhook()
     refusals = {f"{base_url}/webhooks/w/unknown": 404, f"{base_url}/webhooks/w/%00": 404, agent.url: 401}
