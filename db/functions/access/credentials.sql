@@ -153,9 +153,10 @@ language sql
 as $$
     select jsonb_build_object('tokens', array(
         select jsonb_build_object('id', c.id, 'name', c.name, 'created_at', c.created_at, 'expires_at', c.expires_at,
-                                  'last_used_at', c.last_used_at)
-        from credentials c where c.human_id = person and c.kind = 'token' order by c.created_at))
-    from requested_human(p_request) person
+                                  'last_used_at', c.last_used_at, 'human', h.name)
+        from credentials c join humans h on h.id = c.human_id
+        where h.id = any (people) and c.kind = 'token' order by c.created_at))
+    from listed_humans(p_request) people
 $$;
 
 

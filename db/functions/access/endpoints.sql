@@ -135,8 +135,12 @@ end $$;
 create or replace function switchboard_private.op_get_endpoint(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('endpoint', endpoint_json(p_request.endpoint),
-                              'path', '/mcp/' || (p_request.endpoint).slug)
+    select jsonb_build_object(
+        'endpoint', endpoint_json(p_request.endpoint), 'path', '/mcp/' || (p_request.endpoint).slug,
+        'credentials', array(
+            select jsonb_build_object('created_at', c.created_at, 'expires_at', c.expires_at,
+                                      'last_used_at', c.last_used_at)
+            from credentials c where c.endpoint_id = (p_request.endpoint).id order by c.created_at))
 $$;
 
 

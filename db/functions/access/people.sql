@@ -73,3 +73,12 @@ begin
     end if;
     return (find_human(v_name)).id;
 end $$;
+
+
+-- Like requested_human, but an administrator who names nobody gets all people.
+create or replace function switchboard_private.listed_humans(p_request request) returns uuid[]
+language sql
+as $$
+    select case when (p_request.caller).role = 'administrator' and not p_request.arguments ? 'human'
+                then array(select h.id from humans h) else array[requested_human(p_request)] end
+$$;

@@ -72,11 +72,11 @@ language sql
 as $$
     select jsonb_build_object('sessions', array(
         select jsonb_build_object('id', c.id, 'signed_in_with', c.name, 'created_at', c.created_at,
-                                  'last_used_at', c.last_used_at, 'expires_at', c.expires_at)
-        from credentials c
-        where c.human_id = person and c.kind = 'session' and session_end(c) > switchboard_private.now()
+                                  'last_used_at', c.last_used_at, 'expires_at', c.expires_at, 'human', h.name)
+        from credentials c join humans h on h.id = c.human_id
+        where h.id = any (people) and c.kind = 'session' and session_end(c) > switchboard_private.now()
         order by c.created_at desc))
-    from requested_human(p_request) person
+    from listed_humans(p_request) people
 $$;
 
 

@@ -57,3 +57,12 @@ select new_link() as link, api('ada', 'revoke_sessions') \gset
 select is(api('ada', 'list_sessions'), '{"sessions": []}', 'signing out ends all of a person''s sessions');
 select is(sign_in(:'link'), null, 'and unused links');
 select is(jsonb_array_length(api('bob', 'list_sessions')->'sessions'), 100, 'others keep theirs, up to 100');
+
+-- Lists
+select sign_in(new_link());
+select is(array(select distinct jsonb_path_query(answer, '$.*.human') #>> '{}' order by 1), people::text[],
+          operation || ' for ' || caller)
+from unnest('{list_tokens,list_sessions}'::text[]) operation, lateral (values
+    ('an administrator', run(operation), '{ada,bob}'),
+    ('an administrator who names a person', run(operation, '{"human": "bob"}'), '{bob}'),
+    ('an operator', api('ada', operation), '{ada}')) cases (caller, answer, people);

@@ -241,3 +241,14 @@ def test_the_commands_for_webhooks_in_the_documentation_work(cli, base_url, tmp_
 def test_the_list_of_todos_shows_which_are_blocked(cli, admin):
     cli.text(f"todo create agent work Last --after {admin.create_todo()}")
     assert re.search(r"pending +todos +Last", cli.text("todo list"))
+
+
+def test_an_endpoint_shows_the_settings_it_was_vended_with_and_its_credentials(cli, admin):
+    vended = cli.json("endpoint vend second work --as me --max-webhooks 2 --webhook-source-types github")
+    admin.column("select switchboard.authenticate(%s, 'second')", vended["credential"])
+    cli.text("endpoint rotate second --grace-seconds 60")
+    shown = cli.json("endpoint show second")
+    assert (shown["endpoint"]["max_webhooks"], shown["endpoint"]["webhook_source_types"]) == (2, ["github"])
+    old, new = shown["credentials"]
+    assert old["last_used_at"] < new["created_at"] < old["expires_at"]
+    assert new["last_used_at"] is new["expires_at"] is None
