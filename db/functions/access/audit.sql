@@ -3,13 +3,13 @@
 create or replace function switchboard_private.op_list_audit(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('audit', array(
+    select page_answer(p_request, 'audit', array(
         select to_jsonb(a) || jsonb_build_object('endpoint', endpoint_slug(a.endpoint_id)) from audit_log a
         where a.id < page_start(p_request) and matches_filter(p_request, 'subject', a.subject)
           and (a.endpoint_id = any (p_request.endpoint_ids)
                or (a.endpoint_id is null and not p_request.arguments ? 'endpoint'
                    and ((p_request.caller).role = 'administrator' or a.human_id = (p_request.caller).human_id)))
-        order by a.id desc limit page_size(p_request)))
+        order by a.id desc limit page_size(p_request) + 1))
 $$;
 
 

@@ -89,6 +89,31 @@ as $$
 $$;
 
 
+-- {p_name: p_items}. If that is too long for an agent, the items come without p_long_fields.
+create or replace function switchboard_private.bounded_list(
+    p_request request, p_name text, p_items jsonb[], p_long_fields text[])
+returns jsonb
+language sql stable
+as $$
+    select case when (p_request.caller).role = 'agent' and octet_length(to_jsonb(p_items)::text) > 30000
+        then jsonb_build_object(p_name, array(select item - p_long_fields from unnest(p_items) item),
+                                'omitted_fields', p_long_fields)
+        else jsonb_build_object(p_name, p_items) end
+$$;
+
+
+-- A page of a list. Pass up to page_size + 1 items: the extra one shows that there is a next page.
+create or replace function switchboard_private.page_answer(p_request request, p_name text, p_items jsonb[])
+returns jsonb
+language sql stable
+as $$
+    select case when cardinality(p_items) > size
+        then jsonb_build_object(p_name, p_items[:size], 'next_before', p_items[size]->'id')
+        else jsonb_build_object(p_name, p_items) end
+    from page_size(p_request) size
+$$;
+
+
 -- The piece of a long text that starts at the argument "offset", in characters. next_offset is null at the end.
 create or replace function switchboard_private.text_piece(p_text text, p_request request) returns jsonb
 language plpgsql stable

@@ -30,9 +30,9 @@ end $$;
 create or replace function switchboard_private.op_list_notify_hooks(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('hooks', array(
+    select bounded_list(p_request, 'hooks', array(
         select hook_json(h) from notify_hooks h where h.endpoint_id = any (p_request.endpoint_ids)
-        order by h.created_at))
+        order by h.created_at), '{queues}')
 $$;
 
 
@@ -83,10 +83,10 @@ end $$;
 create or replace function switchboard_private.op_list_hook_calls(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('calls', array(
+    select page_answer(p_request, 'calls', array(
         select hook_call_json(o) from outbox o
         where o.endpoint_id = (p_request.endpoint).id and o.hook_id = p_request.id and o.id < page_start(p_request)
-        order by o.id desc limit page_size(p_request)))
+        order by o.id desc limit page_size(p_request) + 1))
 $$;
 
 

@@ -3,29 +3,29 @@
 create or replace function switchboard_private.op_list_events(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('events', array(
+    select page_answer(p_request, 'events', array(
         select event_json(page.event) || event_todo_json(page.event)
         from unnest(p_request.endpoint_ids) endpoint, lateral (
             (select e.id, e as event from events e
              where e.endpoint_id = endpoint and e.id < page_start(p_request) and not p_request.arguments ? 'webhook'
-             order by e.id desc limit page_size(p_request))
+             order by e.id desc limit page_size(p_request) + 1)
             union all  -- "= any" keeps webhook_id in the sort order, so that only the index events_webhook fits
             (select e.id, e from events e
              where e.endpoint_id = endpoint and e.id < page_start(p_request)
                and e.webhook_id = any (array[parse_uuid(p_request.arguments->>'webhook')])
-             order by e.webhook_id desc, e.id desc limit page_size(p_request))) page
-        order by page.id desc limit page_size(p_request)))
+             order by e.webhook_id desc, e.id desc limit page_size(p_request) + 1)) page
+        order by page.id desc limit page_size(p_request) + 1))
 $$;
 
 
 create or replace function switchboard_private.op_list_refused_deliveries(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('refused_deliveries', array(
+    select page_answer(p_request, 'refused_deliveries', array(
         select to_jsonb(r) || jsonb_build_object('endpoint', endpoint_slug(r.endpoint_id)) from refused_deliveries r
         where r.endpoint_id = any (p_request.endpoint_ids) and r.id < page_start(p_request)
           and matches_filter(p_request, 'webhook', r.webhook_id::text)
-        order by r.id desc limit page_size(p_request)))
+        order by r.id desc limit page_size(p_request) + 1))
 $$;
 
 

@@ -36,9 +36,9 @@ end $$;
 create or replace function switchboard_private.op_list_webhooks(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('webhooks', array(
+    select bounded_list(p_request, 'webhooks', array(
         select webhook_json(w) from webhooks w where w.endpoint_id = any (p_request.endpoint_ids)
-        order by w.created_at))
+        order by w.created_at), '{ignore_actors,ignore_events,ignore_fields,last_ignored_rule}')
 $$;
 
 

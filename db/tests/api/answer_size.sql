@@ -57,6 +57,16 @@ from generate_series(1, 32) n, lpad(n::text, 63, 'q') queue;
 select measure('claim_next', '{}'), measure('admission_status', '{}'), measure('list_todos', '{}'),
        measure('complete', '{"claim_next": true}', :'id', :'token');
 
+select update_endpoint('agent', p_operations => '{list_webhooks,list_notify_hooks}', p_max_webhooks => 50);
+select count(run('create_webhook', jsonb_build_object('endpoint', 'agent', 'queue', lpad('1', 63, 'q'),
+    'source_type', 'generic', 'ignore_fields', array[left(:'long', 200)]))) from generate_series(1, 49);
+select count(run('create_notify_hook', jsonb_build_object('endpoint', 'agent', 'url', rpad('https://a/', 2000, '"'),
+    'queues', e.queues, 'types', array_fill(text 'todo.ready', '{1000}')), 'secret'))
+from endpoints e, generate_series(1, 5) where e.slug = 'agent';
+select ok(measure(operation, '{}') ? 'omitted_fields' and not api('ada', operation) ? 'omitted_fields',
+          operation || ' omits long fields, but only for agents')
+from unnest('{list_webhooks,list_notify_hooks}'::text[]) operation;
+
 select is_empty($$ select * from answers where answer ? 'error' $$, 'every call succeeded');
 select cmp_ok(max(octet_length(answer::text)), '<', 32768, operation || ' stays under 32 KiB')
 from answers group by operation;
