@@ -6,13 +6,17 @@ from typing import Any
 
 import click
 
+from switchboard.cli.connection import find_settings, open_database
 from switchboard.cli.output import escape
+from switchboard.errors import ApiError
 from switchboard.operations import Json
 
 json_option = click.option("--json", "as_json", is_flag=True, help="Print the answer or the error as one line of JSON.")
 
 HIDDEN = {"offset", "wait_seconds"}  # commands read a text to its end, and only the server can wait for todos
+FREE_TEXT_LISTS = {"choices", "ignore_fields"}  # their items may contain commas
 FILE_HELP = "Use @FILE to read a file, or - to read standard input."
+IDS_HELP = "One or more ids. The command stops at the first that fails."
 
 # The argument "policy" is a nested object, so it has options of its own.
 PERIODS = ["hour", "day", "week"]
@@ -32,6 +36,8 @@ def build_parameters(schema: Json) -> list[click.Parameter]:
     for name in schema["required"] + optional:
         if name == "policy":
             parameters += POLICY_OPTIONS
+        elif name == "id" and schema["required"] == ["id"]:
+            parameters.append(click.Argument(["each_id"], nargs=-1, required=True, metavar="ID...", help=IDS_HELP))
         else:
             parameters.append(build_parameter(name, schema["properties"][name], name in schema["required"]))
     return parameters
@@ -40,13 +46,24 @@ def build_parameters(schema: Json) -> list[click.Parameter]:
 def build_parameter(name: str, schema: Json, required: bool) -> click.Parameter:
     value_type, placeholder, hint = choose_type(name, schema)
     description = escape(f"{schema['description']} {hint}").strip()
+    complete = complete_endpoint if name in ("endpoint", "target") else None
+    common = {"type": value_type, "help": description, "shell_complete": complete}
     if required:
-        return click.Argument([name], type=value_type, metavar=name.upper(), help=description)
+        return click.Argument([name], metavar=name.upper(), **common)
     flag = name.replace("_", "-")
     if schema["type"] == "boolean":
         return click.Option([f"--{flag}/--no-{flag}"], default=None, help=description)
     is_list = schema["type"] == "array"
-    return click.Option([f"--{flag}"], type=value_type, metavar=placeholder, multiple=is_list, help=description)
+    return click.Option([f"--{flag}"], metavar=placeholder, multiple=is_list, **common)
+
+
+def complete_endpoint(_context: click.Context, _parameter: click.Parameter, prefix: str) -> list[str]:
+    try:
+        with open_database(find_settings()) as connection:
+            [(answer,)] = connection.execute("select switchboard.run('list_endpoints')")
+    except ApiError:  # shell completion must not fail
+        return []
+    return [endpoint["slug"] for endpoint in answer["endpoints"] if endpoint["slug"].startswith(prefix)]
 
 
 def choose_type(name: str, schema: Json) -> tuple[Any, str, str]:
@@ -60,6 +77,8 @@ def choose_type(name: str, schema: Json) -> tuple[Any, str, str]:
             return int, "N", ""
         case {"type": "boolean"}:
             return bool, "BOOLEAN", ""
+        case {"type": "array"} if name in FREE_TEXT_LISTS:
+            return str, "TEXT", "Repeat the option for each one."
         case {"type": "array"}:
             return str, "LIST", "Separate them with commas."
         case {"type": "object"}:
@@ -78,6 +97,8 @@ def build_arguments(schema: Json, values: dict[str, Any]) -> Json:
 
 
 def parse_value(name: str, schema: Json, value: Any) -> Any:
+    if name in FREE_TEXT_LISTS:
+        return list(value)
     if schema["type"] == "array":
         text = value if isinstance(value, str) else ",".join(value)  # an option can be repeated
         return [item.strip() for item in text.split(",")]
@@ -122,6 +143,8 @@ def format_example(schema: Json) -> str:
             words += POLICY_EXAMPLE
         elif name in schema["required"]:
             words.append(format_word(value))
+        elif name in FREE_TEXT_LISTS:
+            words += [f"--{flag}={item}" for item in value]
         elif isinstance(value, bool):
             words.append(f"--{flag}" if value else f"--no-{flag}")
         else:

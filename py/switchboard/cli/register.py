@@ -110,13 +110,15 @@ def run_command(operation: Operation, /, person: str | None, as_json: bool, **va
     if person == "":  # an unset shell variable must not give the rights of an administrator
         raise click.UsageError("--as needs the name of a person.")
     arguments = build_arguments(operation.input_schema, values)
+    calls = [arguments | {"id": value} for value in values["each_id"]] if "each_id" in values else [arguments]
     settings = find_settings("encryption_keys") if "signing_secret" in values else find_settings()
     with open_database(settings) as connection:
         runner = Runner(connection, settings, person)
-        answer = runner.run(operation.name, arguments, needs_secret="signing_secret" in values)
-        if as_json:
-            print_json(answer)
-        elif "next_offset" in answer:
-            print_text(answer)
-        else:
-            print_answer(answer, runner.find_slug)
+        for call in calls:
+            answer = runner.run(operation.name, call, needs_secret="signing_secret" in values)
+            if as_json:
+                print_json(answer)
+            elif "next_offset" in answer:
+                print_text(answer)
+            else:
+                print_answer(answer, runner.find_slug)

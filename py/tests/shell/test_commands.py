@@ -147,6 +147,8 @@ def test_help_and_completion_with_and_without_a_database(cli):
 
     assert complete("queue budget se") == ["plain,set"]
     assert complete("todo list --state f") == ["plain,failed"]
+    assert complete("endpoint show a") == complete("todo list --endpoint a") == ["plain,agent"]
+    assert complete("endpoint show b") == []
     assert complete("to", database_url="") == ["plain,todo"]
     assert complete("todo list --s", database_url="") == []
     for line in "", "todo --help":
@@ -252,3 +254,17 @@ def test_an_endpoint_shows_the_settings_it_was_vended_with_and_its_credentials(c
     old, new = shown["credentials"]
     assert old["last_used_at"] < new["created_at"] < old["expires_at"]
     assert new["last_used_at"] is new["expires_at"] is None
+
+
+def test_a_command_takes_several_ids_and_stops_at_the_first_error(cli, admin):
+    first, second, third = (admin.create_todo() for _ in range(3))
+    cli.text(f"todo discard {first} {second} unknown {third}", status=1)
+    lines = cli.text(f"todo show {first} {second} {third} --json").splitlines()
+    assert [json.loads(line)["todo"]["state"] for line in lines] == ["failed", "failed", "pending"]
+
+
+def test_free_text_is_not_split_at_commas(cli, admin):
+    todo = cli.json(f"todo claim {admin.create_todo()}")["todo"]
+    cli.text(f"todo ask {todo['id']} Merge? --choices 'Yes, now' --choices No")
+    assert cli.json("todo questions")["questions"][0]["choices"] == ["Yes, now", "No"]
+    assert cli.json("webhook create agent work open --ignore-fields a=b,c")["webhook"]["ignore_fields"] == ["a=b,c"]
