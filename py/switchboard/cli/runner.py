@@ -8,6 +8,7 @@ from psycopg.types.json import Jsonb
 
 from switchboard.config import Settings
 from switchboard.crypto import Keyring
+from switchboard.errors import ApiError
 from switchboard.operations import Json, complete_answer, take_signing_secret
 
 
@@ -20,7 +21,7 @@ class Runner:
     def run(self, operation: str, arguments: Json, needs_secret: bool) -> Json:
         """Return the operation's answer. A text that the database returns in pieces is read to its end."""
         secret = take_signing_secret(arguments) if needs_secret else None
-        encrypted = Keyring(self.settings.encryption_keys).encrypt(secret) if secret else None
+        encrypted = self._keyring.encrypt(secret) if secret else None
         answer = self._execute(operation, arguments, encrypted)
         while answer.get("next_offset"):
             piece = self._execute(operation, arguments | {"offset": answer["next_offset"]})
@@ -29,6 +30,19 @@ class Runner:
 
     def find_slug(self, endpoint_id: str) -> str:
         return self._slugs.get(endpoint_id, endpoint_id)
+
+    @cached_property
+    def _keyring(self) -> Keyring:
+        """Refuse keys that cannot be the server's, because it could not read a secret that they encrypt."""
+        keyring = Keyring(self.settings.encryption_keys)
+        stored = self.connection.execute("select encrypted_secret from switchboard.list_secrets()").fetchall()
+        if stored and not any(keyring.decrypt(encrypted) for (encrypted,) in stored):
+            raise ApiError(
+                "conflict",
+                "SWITCHBOARD_ENCRYPTION_KEYS decrypts none of the stored secrets. Set it as it is set for the server. "
+                "If the old key is lost, first rotate one signing secret on the board or over REST.",
+            )
+        return keyring
 
     @cached_property
     def _slugs(self) -> dict[str, str]:

@@ -195,11 +195,18 @@ def test_after_secrets_rotate_the_old_key_is_not_needed(cli, admin):
     for kind, arguments in ("webhook", "work github"), ("hook", "https://example.com/"):
         created = cli.json(f"{kind} create agent {arguments}")
         secrets |= {created["signing_secret"], cli.json(f"{kind} rotate {created[kind]['id']}")["signing_secret"]}
-    lost = cli.json("webhook create agent work github", encryption_keys=generate_key())["webhook"]["id"]
+    lost = cli.json("webhook create agent work github", encryption_keys=f"{generate_key()},{KEY}")["webhook"]["id"]
     assert lost in cli.text("secrets rotate", status=1, encryption_keys=f"{NEW_KEY},{KEY}")
     cli.text(f"webhook delete {lost}")
     assert stored_secrets(admin) == secrets
     assert cli.json("secrets rotate", encryption_keys=NEW_KEY) == {"encrypted": 0, "unchanged": 4, "undecryptable": []}
+
+
+def test_a_key_that_decrypts_no_stored_secret_is_refused(cli, admin):
+    webhook_id = cli.json("webhook create agent work github")["webhook"]["id"]
+    for line in "hook create agent https://example.com/", f"webhook rotate {webhook_id}":
+        assert "decrypts none" in cli.text(line, status=1, encryption_keys=NEW_KEY)
+    assert admin.column("select count(*) from switchboard.list_secrets()") == [1]
 
 
 def test_secrets_rotate_keeps_a_secret_that_is_set_at_the_same_time(cli, admin, threads):
