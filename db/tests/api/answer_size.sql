@@ -61,8 +61,8 @@ select update_endpoint('agent', p_operations => '{list_webhooks,list_notify_hook
 select count(run('create_webhook', jsonb_build_object('endpoint', 'agent', 'queue', lpad('1', 63, 'q'),
     'source_type', 'generic', 'ignore_fields', array[left(:'long', 200)]))) from generate_series(1, 49);
 select count(run('create_notify_hook', jsonb_build_object('endpoint', 'agent', 'url', rpad('https://a/', 2000, '"'),
-    'queues', e.queues, 'types', array_fill(text 'todo.ready', '{1000}')), 'secret'))
-from endpoints e, generate_series(1, 5) where e.slug = 'agent';
+    'queues', e.queues), 'secret'))
+from switchboard_private.endpoints e, generate_series(1, 5) where e.slug = 'agent';
 select ok(measure(operation, '{}') ? 'omitted_fields' and not api('ada', operation) ? 'omitted_fields',
           operation || ' omits long fields, but only for agents')
 from unnest('{list_webhooks,list_notify_hooks}'::text[]) operation;
