@@ -109,7 +109,8 @@ create table todos (
     queue           text collate "C" not null,
     assignee        text collate "C" not null,            -- '': anybody
     claimed_at      timestamptz,
-    due_at          timestamptz,                          -- claimed: the lease expires; otherwise its earliest start
+    due_at          timestamptz,                          -- claimed: when the lease expires; with an open question:
+                                                          -- when it was asked; otherwise its earliest start
     finished_at     timestamptz,                          -- set for done and dead_letter
     owner           text collate "C",
     lease_token     text collate "C",

@@ -62,7 +62,7 @@ class Database:
     async def value(self, query: QueryNoTemplate, *parameters: object) -> Any:
         return (await self.rows(query, *parameters))[0][0]
 
-    async def value_for(self, endpoint_id: str, query: QueryNoTemplate, *parameters: object) -> Any:
+    async def value_within_share(self, endpoint_id: str, query: QueryNoTemplate, *parameters: object) -> Any:
         """Like value, but one endpoint gets at most half of the pool, so that its slow calls leave room for others."""
         share = self._shares.setdefault(endpoint_id, asyncio.Semaphore(max(self.pool.max_size // 2, 1)))
         try:
@@ -75,7 +75,7 @@ class Database:
         finally:
             share.release()
 
-    async def connect(self) -> AsyncConnection:
+    async def connect_for_listen(self) -> AsyncConnection:
         """Open a connection for LISTEN, outside the pool."""
         return await AsyncConnection.connect(**connection_parameters(self._listen_url or self._url))
 
@@ -144,7 +144,8 @@ def describe(error: psycopg.Error | TimeoutError) -> str:
 
 def to_api_error(error: psycopg.Error | TimeoutError) -> ApiError:
     if isinstance(error, psycopg.Error) and error.sqlstate in CODE_BY_SQLSTATE:
-        return ApiError(CODE_BY_SQLSTATE[error.sqlstate], error.diag.message_primary or "")
+        details = json.loads(error.diag.message_detail or "{}")
+        return ApiError(CODE_BY_SQLSTATE[error.sqlstate], error.diag.message_primary or "", details)
     if isinstance(error, psycopg.DataError) and error.sqlstate in UNSTORABLE:
         return ApiError("invalid_argument", "A value cannot be stored. Remove NUL characters and non-finite numbers.")
     log.error("Database call failed: %s", describe(error))

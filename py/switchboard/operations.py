@@ -45,11 +45,12 @@ class Operations:
 
     async def call(self, caller: Caller, operation: str, arguments: Json) -> Json:
         """Return the operation's answer, or {"error": ...}."""
-        arguments = dict(arguments)
+        secret = None
         try:
-            secret = take_signing_secret(arguments) if operation in caller.needs_secret else None
+            if operation in caller.needs_secret:
+                arguments, secret = split_signing_secret(arguments)
             encrypted = self.keyring.encrypt(secret) if secret else None
-            answer = await self.database.value_for(
+            answer = await self.database.value_within_share(
                 caller.id,
                 "select switchboard.call(%s, %s, %s, %s)",
                 caller.credential,
@@ -59,10 +60,10 @@ class Operations:
             )
         except ApiError as error:
             return error.body()
-        return complete_answer(answer, secret, self.base_url)
+        return add_secret_and_url(answer, secret, self.base_url)
 
 
-def complete_answer(answer: Json, secret: str | None, base_url: str) -> Json:
+def add_secret_and_url(answer: Json, secret: str | None, base_url: str) -> Json:
     if "signing_secret" in answer:
         answer["signing_secret"] = secret
     if "path" in answer:
@@ -70,15 +71,14 @@ def complete_answer(answer: Json, secret: str | None, base_url: str) -> Json:
     return dict(order_keys(answer))
 
 
-def take_signing_secret(arguments: Json) -> str:
-    """Return the caller's secret, or a new one. The database only learns whether one was given."""
+def split_signing_secret(arguments: Json) -> tuple[Json, str]:
+    """Return the arguments with a placeholder for the caller's secret, and that secret or a new one."""
     secret = arguments.get("signing_secret")
     if secret in (None, "", []):
-        return generate_signing_secret()
+        return arguments, generate_signing_secret()
     if not isinstance(secret, str) or not 16 <= len(secret) <= 512 or not secret.isprintable():
         raise ApiError("invalid_argument", "signing_secret must be a string of 16 to 512 printable characters.")
-    arguments["signing_secret"] = "given"
-    return secret
+    return arguments | {"signing_secret": "given"}, secret
 
 
 def order_keys(value: Any) -> Any:

@@ -1,6 +1,11 @@
 -- Todos as JSON. Answers stay under 32 KiB, because MCP clients drop larger ones together with the lease token.
 -- Whatever is cut is marked with "<field>_truncated", and get_todo reads it in pieces.
 
+create or replace function switchboard_private.max_answer_bytes() returns integer
+language sql immutable
+as $$ select 30000 $$;
+
+
 -- A todo without its payload, its result and its null fields.
 create or replace function switchboard_private.todo_summary(p_todo switchboard.todo) returns jsonb
 language plpgsql stable
@@ -40,7 +45,7 @@ end $$;
 
 -- One todo for the caller. Operators get its whole payload and result.
 create or replace function switchboard_private.todo_for(
-    p_request request, p_todo switchboard.todo, p_bytes integer default 30000)
+    p_request request, p_todo switchboard.todo, p_bytes integer default max_answer_bytes())
 returns jsonb
 language sql
 as $$
@@ -50,7 +55,7 @@ $$;
 
 
 create or replace function switchboard_private.claim_answer(
-    p_request request, p_todo switchboard.todo, p_bytes integer default 30000)
+    p_request request, p_todo switchboard.todo, p_bytes integer default max_answer_bytes())
 returns jsonb
 language plpgsql
 as $$

@@ -10,7 +10,7 @@ $$;
 
 
 -- The server handles wait_seconds by calling again, or with a task (tasks.sql).
-create or replace function switchboard_private.op_claim_next(p_request request, p_bytes integer default 30000)
+create or replace function switchboard_private.op_claim_next(p_request request, p_used_bytes integer default 0)
 returns jsonb
 language plpgsql
 as $$
@@ -22,7 +22,7 @@ begin
     select * into v_todo from switchboard.claim_next(
         v_endpoint.slug, (p_request.caller).name, v_queues, (p_request.arguments->'lease_ttl_seconds')::integer);
     if found then
-        return '{"empty": false}' || claim_answer(p_request, v_todo, p_bytes);
+        return '{"empty": false}' || claim_answer(p_request, v_todo, max_answer_bytes() - p_used_bytes);
     end if;
     return '{"empty": true}' || coalesce((
         -- Pause reasons are shortened if there can be so many that they would not fit.
@@ -48,9 +48,9 @@ $$;
 create or replace function switchboard_private.op_heartbeat(p_request request) returns jsonb
 language sql
 as $$
-    select todo_answer(switchboard.heartbeat((p_request.endpoint).slug, p_request.id, acting_owner(p_request),
-        (p_request.arguments->'lease_ttl_seconds')::integer, p_request.arguments->>'lease_token',
-        p_request.arguments->>'progress'))
+    select todo_answer(switchboard.heartbeat((p_request.endpoint).slug, p_request.id,
+        lock_owner_if_forced(p_request), (p_request.arguments->'lease_ttl_seconds')::integer,
+        p_request.arguments->>'lease_token', p_request.arguments->>'progress'))
 $$;
 
 
@@ -61,21 +61,22 @@ declare
     v_answer jsonb;
 begin
     v_answer := finish_call(p_request, switchboard.complete((p_request.endpoint).slug, p_request.id,
-        acting_owner(p_request), p_request.arguments->'result', p_request.arguments->>'lease_token'));
+        lock_owner_if_forced(p_request), p_request.arguments->'result', p_request.arguments->>'lease_token'));
     if p_request.arguments->'claim_next' is distinct from 'true' then
         return v_answer;
     elsif (p_request.caller).role = 'agent' and 'claim_next' <> all ((p_request.endpoint).operations) then
         perform raise_error('forbidden', 'this endpoint may not call claim_next; call complete without it');
     end if;
-    return v_answer || jsonb_build_object('next', op_claim_next(p_request, 30000 - octet_length(v_answer::text)));
+    return v_answer || jsonb_build_object('next', op_claim_next(p_request, octet_length(v_answer::text)));
 end $$;
 
 
 create or replace function switchboard_private.op_fail(p_request request) returns jsonb
 language sql
 as $$
-    select finish_call(p_request, switchboard.fail((p_request.endpoint).slug, p_request.id, acting_owner(p_request),
-        p_request.arguments->'result', p_request.arguments->>'lease_token', (p_request.arguments->'retry')::boolean))
+    select finish_call(p_request, switchboard.fail((p_request.endpoint).slug, p_request.id,
+        lock_owner_if_forced(p_request), p_request.arguments->'result', p_request.arguments->>'lease_token',
+        (p_request.arguments->'retry')::boolean))
 $$;
 
 
@@ -89,8 +90,9 @@ begin
     if p_request.arguments ?& '{available_at,delay_seconds}' then
         perform raise_invalid('delay_seconds', 'cannot be used together with available_at');
     end if;
-    return finish_call(p_request, switchboard.release((p_request.endpoint).slug, p_request.id, acting_owner(p_request),
-        p_request.arguments->>'lease_token', v_available_at, p_request.arguments->>'reason'));
+    return finish_call(p_request, switchboard.release((p_request.endpoint).slug, p_request.id,
+        lock_owner_if_forced(p_request), p_request.arguments->>'lease_token', v_available_at,
+        p_request.arguments->>'reason'));
 end $$;
 
 
@@ -140,7 +142,7 @@ $$;
 
 -- The caller's name. With "force", which agents cannot pass, it locks the todo, writes an audit entry and returns
 -- the todo's current owner.
-create or replace function switchboard_private.acting_owner(p_request request) returns text
+create or replace function switchboard_private.lock_owner_if_forced(p_request request) returns text
 language plpgsql
 as $$
 declare
@@ -182,7 +184,7 @@ begin
       and t.status in ('pending', 'scheduled', 'blocked', 'retrying')
     for no key update;
     if not found then
-        perform raise_error('conflict', 'only a pending or retrying todo can be discarded');
+        perform raise_error('conflict', 'only a live todo that is not claimed can be discarded');
     end if;
     perform make_dead_letters(array[v_row], 'discarded'), write_audit(p_request, p_request.id::text);
     return todo_answer(read_todo((p_request.endpoint).id, null, p_request.id));

@@ -20,7 +20,7 @@ as $$
          array(select endpoint_slug(l.endpoint_id) || '/' || l.queue
                from self_feeding_queues(array(select id from endpoints)) l order by 1)),
         ('queues', 'warning', 'Queues are stalled', 'Start their workers. `switchboard health` has the details.',
-         array(select s.endpoint || '/' || s.queue from unattended_queues(array(select id from endpoints)) s
+         array(select s.endpoint || '/' || s.queue from stalled_queues(array(select id from endpoints)) s
                order by s.waiting_since))
 $$;
 
@@ -36,16 +36,16 @@ as $$
         'jobs', array(select to_jsonb(j) from switchboard.jobs j order by j.name),
         'self_feeding_queues', array(
             select jsonb_build_object('endpoint', endpoint_slug(l.endpoint_id), 'queue', l.queue,
-                                      'webhook_id', l.webhook_id, 'actor', l.sender, 'count', l.count)
+                                      'webhook_id', l.webhook_id, 'actor', l.actor, 'count', l.count)
             from self_feeding_queues(p_request.endpoint_ids) l order by l.count desc),
         'stalled_queues', array(
-            select to_jsonb(s) from unattended_queues(p_request.endpoint_ids) s order by s.waiting_since))
+            select to_jsonb(s) from stalled_queues(p_request.endpoint_ids) s order by s.waiting_since))
 $$;
 
 
 -- The stalled queues that are reported to people: a ready todo has waited for two minutes, and nothing was claimed in
 -- that time. Unlike the queues that get nudges, they need not have a notify hook or a trusted todo.
-create or replace function switchboard_private.unattended_queues(p_endpoint_ids uuid[])
+create or replace function switchboard_private.stalled_queues(p_endpoint_ids uuid[])
 returns table (endpoint text, queue text, todo_id uuid, waiting_since timestamptz, nudges integer,
                last_nudged_at timestamptz)
 language plpgsql

@@ -1,9 +1,9 @@
 -- A queue feeds itself if, ten times in a row, a new todo from the same actor and on the same subject arrived while one
 -- was being worked on or just after it. aggregate_statistics looks for this; docs/webhooks.md has the limits.
 
--- sender is the actor of the deliveries. It is null, like webhook_id, if the agent calls create_todo.
+-- actor and webhook_id are null if the agent calls create_todo.
 create or replace function switchboard_private.self_feeding_queues(p_endpoint_ids uuid[])
-returns table (endpoint_id uuid, queue text, webhook_id uuid, sender text, count integer)
+returns table (endpoint_id uuid, queue text, webhook_id uuid, actor text, count integer)
 language sql
 as $$
     select c.endpoint_id, c.queue, c.webhook_id, c.actor, c.count

@@ -122,7 +122,7 @@ returns table (name text, labels jsonb, value numeric)
 language sql
 as $$
     select 'queue_stalled', jsonb_build_object('queue', s.queue), 1
-    from unattended_queues(array(select id from endpoints)) s
+    from stalled_queues(array(select id from endpoints)) s
     union all
     select 'queue_stalled', jsonb_build_object('queue', queue), 0
     from endpoints e, unnest(e.queues) queue where e.active_until > switchboard_private.now()

@@ -19,7 +19,7 @@ begin
             select problem || jsonb_build_object('endpoint', e.slug)
             from endpoints e, lateral (
                 select todo_problems(e, v_now) union all select queue_problems(e, v_now) union all
-                select dead_letter_problems(e, v_now) union all select webhook_problems(e, v_now)) p (problem)
+                select dead_letter_problems(e, v_now) union all select hook_and_webhook_problems(e, v_now)) p (problem)
             where e.id = any (p_request.endpoint_ids) and e.active_until > v_now
         ), ranked as (
             select problem, array_position(v_ranking, problem->>'kind') as rank,
@@ -71,7 +71,7 @@ language plpgsql
 as $$
 begin
     return query
-    with stalled as (select * from unattended_queues(array[p_endpoint.id]))
+    with stalled as (select * from stalled_queues(array[p_endpoint.id]))
     select jsonb_build_object('kind', 'stalled', 'summary', 'Todos are ready, but nobody claims them',
         'since', s.waiting_since, 'queue', s.queue, 'id', s.todo_id, 'detail', case
             when s.nudges > 0 then count_text(s.nudges, 'nudge', 'nudges') || ' had no effect. Check the worker.'
@@ -101,6 +101,12 @@ begin
         'summary', concat(case n when 1000 then 'At least ' end,
                           count_text(n, 'todo is', 'todos are'), ' in quarantine'))
     from count_pending(p_endpoint, 'quarantine', 1000) n where n > 0;
+
+    return query
+    select jsonb_build_object('kind', 'loop', 'summary', 'The queue may be feeding itself', 'queue', s.queue,
+        'id', s.webhook_id, 'count', s.count,
+        'detail', format('%s todos in a row came from %s.', s.count, coalesce(s.actor, 'its own agent')))
+    from self_feeding_queues(array[p_endpoint.id]) s;
 end $$;
 
 
@@ -140,7 +146,7 @@ begin
 end $$;
 
 
-create or replace function switchboard_private.webhook_problems(p_endpoint endpoints, p_now timestamptz)
+create or replace function switchboard_private.hook_and_webhook_problems(p_endpoint endpoints, p_now timestamptz)
 returns setof jsonb
 language plpgsql
 as $$
@@ -159,15 +165,4 @@ begin
     from refused_deliveries r join webhooks w on w.endpoint_id = r.endpoint_id and w.id = r.webhook_id
     where r.endpoint_id = p_endpoint.id and r.id > v_hour_ago
     group by w.endpoint_id, w.id;
-
-    return query
-    select jsonb_build_object('kind', 'loop', 'summary', 'The queue may be feeding itself', 'queue', s.queue,
-        'id', s.webhook_id, 'count', s.count,
-        'detail', format('%s todos in a row came from %s.', s.count, coalesce(s.sender, 'its own agent')))
-    from self_feeding_queues(array[p_endpoint.id]) s;
 end $$;
-
-
-create or replace function switchboard_private.count_text(p_count bigint, p_singular text, p_plural text) returns text
-language sql stable
-as $$ select to_char(p_count, 'FM999,999,990') || ' ' || case p_count when 1 then p_singular else p_plural end $$;

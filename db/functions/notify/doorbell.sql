@@ -82,7 +82,7 @@ declare
     v_delays  interval[]  := '{5 minutes, 20 minutes, 1 hour, 6 hours}';
     v_todo_id uuid;
 begin
-    -- The oldest todo of a deferred queue starts again, so that the queue rings as soon as it reopens.
+    -- Reset the ring count of a deferred queue's oldest todo, so that the queue rings as soon as it reopens.
     delete from doorbell_rings r
     where r.endpoint_id = p_endpoint.id and r.todo_id = any (array(
         select t.id from unnest(p_endpoint.limited_queues) q, oldest_trusted_todo(p_endpoint, q) t

@@ -22,7 +22,7 @@ begin
     for v_queue in
         with stalled as (
             select s.*, n.last_nudged_at, c.claimed_at > n.last_nudged_at as progressed, coalesce(n.nudges, 0) as nudges
-            from stalled_queues(v_now) s
+            from queues_to_nudge(v_now) s
             left join queue_stall_nudges n using (endpoint_id, queue)
             left join last_claims() c using (endpoint_id, queue))
         select s.endpoint_id, s.queue, s.todo_id, case when s.progressed then 1 else s.nudges + 1 end as number
@@ -48,7 +48,7 @@ again at once and the count restarts. SPEC-0038.';
 
 
 -- The stalled queues that have an enabled notify hook, each with its oldest ready todo.
-create or replace function switchboard_private.stalled_queues(p_now timestamptz)
+create or replace function switchboard_private.queues_to_nudge(p_now timestamptz)
 returns table (endpoint_id uuid, queue text, todo_id uuid, waiting_since timestamptz)
 language plpgsql
 as $$

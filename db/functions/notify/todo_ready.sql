@@ -90,17 +90,6 @@ begin
 end $$;
 
 
--- Counts the pending todos of a queue, but not beyond p_limit.
-create or replace function switchboard_private.count_pending(p_endpoint endpoints, p_queue text, p_limit integer)
-returns integer
-language plpgsql stable
-as $$
-begin
-    return (select least(count(*), p_limit) from unnest(array[''] || p_endpoint.assignees) a,
-            lateral (select from pending_todos(p_endpoint.id, p_queue, a) limit p_limit) t);
-end $$;
-
-
 -- Todos from open webhooks are not trusted: anybody can send them, so they cause no hook call or doorbell.
 create or replace function switchboard_private.oldest_trusted_todo(p_endpoint endpoints, p_queue text)
 returns table (id uuid, waiting_since timestamptz)

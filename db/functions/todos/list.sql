@@ -34,7 +34,7 @@ begin
             || case when p_request.arguments->'include_payload' = 'true'
                     then todo_json(v_todo, 28000, 4000) else todo_summary(v_todo) end;
         v_bytes := v_bytes + octet_length(v_item::text) + 2;
-        if cardinality(v_page) = page_size(p_request) or (v_is_agent and v_bytes > 30000) then
+        if cardinality(v_page) = page_size(p_request) or (v_is_agent and v_bytes > max_answer_bytes()) then
             return jsonb_build_object('todos', v_page, 'next_before', v_page[cardinality(v_page)]->'id');
         end if;
         v_page := v_page || v_item;

@@ -119,3 +119,14 @@ as $$
     where t.endpoint_id = p_endpoint_id and t.status = 'claimed' and t.due_at is not null
     order by t.due_at
 $$;
+
+
+-- Counts the pending todos of a queue, but not beyond p_limit.
+create or replace function switchboard_private.count_pending(p_endpoint endpoints, p_queue text, p_limit integer)
+returns integer
+language plpgsql stable
+as $$
+begin
+    return (select least(count(*), p_limit) from unnest(array[''] || p_endpoint.assignees) a,
+            lateral (select from pending_todos(p_endpoint.id, p_queue, a) limit p_limit) t);
+end $$;

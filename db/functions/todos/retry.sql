@@ -147,3 +147,22 @@ end $$;
 create or replace function switchboard_private.is_discarded(p_result jsonb) returns boolean
 language sql immutable
 as $$ select p_result is not distinct from '{"error": "discarded"}' $$;
+
+
+-- Turns up to p_limit todos of a revoked or expired endpoint into dead letters, and returns how many.
+create or replace function switchboard_private.end_live_todos(p_endpoint endpoints, p_limit integer) returns integer
+language plpgsql
+as $$
+declare
+    v_rows tid[] := array(
+        select t.ctid from todos t where t.endpoint_id = p_endpoint.id and t.due_at is not null
+        order by t.status, t.due_at limit p_limit for no key update skip locked);
+begin
+    v_rows := v_rows || array(
+        select t.ctid from todos t where t.endpoint_id = p_endpoint.id and t.status = 'pending'
+        order by t.assignee, t.queue, t.queued_at limit p_limit - cardinality(v_rows) for no key update skip locked);
+    perform record_attempts(v_rows, 'revoked', switchboard_private.now());
+    perform make_dead_letters(v_rows, case when p_endpoint.revoked_at is null then 'the endpoint expired'
+                                           else 'the endpoint was revoked' end);
+    return cardinality(v_rows);
+end $$;

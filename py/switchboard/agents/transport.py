@@ -14,6 +14,7 @@ from switchboard.agents.tools import create_mcp_server
 from switchboard.agents.waiting import WaitingClaims
 from switchboard.errors import ApiError
 from switchboard.operations import Caller, Operations
+from switchboard.server.bearer import bearer_token
 from switchboard.server.limits import RateLimits, read_body
 from switchboard.server.listener import Listener
 
@@ -49,9 +50,9 @@ class McpTransport:
             await self.manager.handle_request(scope, receive, send)
 
     async def _authenticate(self, request: Request) -> Caller:
-        scheme, _, credential = request.headers.get("authorization", "").partition(" ")
+        credential = bearer_token(request.headers)
         slug = request.path_params["slug"]
-        if scheme.lower() == "bearer" and (caller := await self._operations.authenticate(credential.strip(), slug)):
+        if credential and (caller := await self._operations.authenticate(credential, slug)):
             return caller
         self._limits.limit_failures(request)
         raise ApiError("unauthenticated", "Send this endpoint's credential as Authorization: Bearer <credential>.")

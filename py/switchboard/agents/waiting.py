@@ -11,6 +11,12 @@ MAX_WAIT_SECONDS = 50  # most clients give up on a call after 60 seconds
 POLL_SECONDS = 5  # finds scheduled todos, and todos whose notification was lost
 
 
+def requested_wait(operation: str, arguments: Json) -> float:
+    """Return the seconds that a call asks to wait. An invalid value counts as 0; the database then refuses it."""
+    seconds = arguments.get("wait_seconds")
+    return seconds if operation == "claim_next" and isinstance(seconds, int | float) and seconds > 0 else 0
+
+
 @dataclass(eq=False)
 class Waiter:
     endpoint_id: str
@@ -26,7 +32,7 @@ class WaitingClaims:
 
     async def claim(self, waiter: Waiter, claim_next: Callable[[], Awaitable[Json]], seconds: float) -> Json:
         """Repeat claim_next until it returns a todo or an error, the time is up, or the client has left."""
-        deadline = time.monotonic() + min(max(seconds, 0), MAX_WAIT_SECONDS)
+        deadline = time.monotonic() + min(seconds, MAX_WAIT_SECONDS)
         with self._listener.subscribe(waiter.endpoint_id) as subscription:
             self._waiters[waiter] = subscription
             try:

@@ -48,7 +48,7 @@ class ApiRoute:
         return None
 
 
-class Register:
+class Routes:
     """Read on demand, so that the server can start before the database and needs no restart after a migration."""
 
     def __init__(self, database: Database) -> None:
@@ -56,7 +56,7 @@ class Register:
         self._routes: list[ApiRoute] = []
         self._expires_at = 0.0
 
-    async def routes(self) -> list[ApiRoute]:
+    async def all(self) -> list[ApiRoute]:
         if time.monotonic() >= self._expires_at:
             self._routes = [ApiRoute(*row) for row in await self._database.rows(SELECT_ROUTES)]
             self._expires_at = time.monotonic() + CACHE_SECONDS
@@ -64,7 +64,7 @@ class Register:
 
     async def find(self, path: str) -> dict[str, ApiRoute]:
         """The routes of a path, by method. /todos/claim takes precedence over /todos/{id}."""
-        matches = [route for route in await self.routes() if route.pattern.fullmatch(path)]
+        matches = [route for route in await self.all() if route.pattern.fullmatch(path)]
         exact = [route for route in matches if route.path == path]
         return {route.method: route for route in exact or matches}
 

@@ -8,13 +8,14 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse
 from starlette.types import Receive, Scope, Send
 
-from switchboard.agents.waiting import Waiter, WaitingClaims
+from switchboard.agents.waiting import Waiter, WaitingClaims, requested_wait
 from switchboard.api.arguments import read_arguments, read_path
 from switchboard.api.openapi import build_document
-from switchboard.api.register import Register
+from switchboard.api.register import Routes
 from switchboard.board.sessions import Cookie, check_csrf_token
 from switchboard.errors import CODES, HEADERS, ApiError
 from switchboard.operations import Caller, Json, Operations
+from switchboard.server.bearer import bearer_token
 from switchboard.server.limits import RateLimits
 from switchboard.server.listener import Listener
 
@@ -34,7 +35,7 @@ class RestApi:
         self._waiting = WaitingClaims(listener)
         self._limits = limits
         self._session = Cookie("session", operations.base_url)
-        self._register = Register(operations.database)
+        self._routes = Routes(operations.database)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         serve = self._serve_document if scope["path"] == DOCUMENT_PATH else self._serve_operation
@@ -49,13 +50,13 @@ class RestApi:
         if request.method != "GET":
             return refuse_method(["GET"])
         self._limits.limit_failures(request)  # it needs no token, so it is limited by address
-        routes, answers = await self._register.routes(), await self._register.answer_schemas()
+        routes, answers = await self._routes.all(), await self._routes.answer_schemas()
         return JSONResponse(build_document(routes, answers, self._operations.base_url))
 
     async def _serve_operation(self, request: Request) -> JSONResponse:
         caller = await self._authenticate(request)
         self._limits.limit_requests(caller.id)
-        routes = await self._register.find(read_path(request))
+        routes = await self._routes.find(read_path(request))
         if not routes:
             raise ApiError("not_found", f"There is no such path. See {DOCUMENT_PATH}.")
         if request.method not in routes:
@@ -64,9 +65,8 @@ class RestApi:
         return to_response(await self._call(request, caller, route.operation, await read_arguments(request, route)))
 
     async def _authenticate(self, request: Request) -> Caller:
-        scheme, _, token = request.headers.get("authorization", "").partition(" ")
-        if scheme.lower() == "bearer":
-            caller = await self._operations.authenticate(token.strip())
+        if token := bearer_token(request.headers):
+            caller = await self._operations.authenticate(token)
             if caller and caller.kind == "token":
                 return caller
         elif session := self._session.get(request):
@@ -79,8 +79,8 @@ class RestApi:
 
     async def _call(self, request: Request, caller: Caller, operation: str, arguments: Json) -> Json:
         call = partial(self._operations.call, caller, operation, arguments)
-        seconds = arguments.get("wait_seconds")
-        if operation != "claim_next" or not isinstance(seconds, int | float):
+        seconds = requested_wait(operation, arguments)
+        if not seconds:
             return await call()
         # Notifications carry the id of an endpoint, but the argument may be its slug.
         found = await self._operations.call(caller, "get_endpoint", {"endpoint": arguments.get("endpoint")})

@@ -12,7 +12,7 @@ from pydantic import BaseModel, HttpUrl, ValidationError
 
 from switchboard.config import Settings
 from switchboard.database import connection_parameters, parse_number, to_api_error
-from switchboard.errors import CODE_BY_SQLSTATE, ApiError
+from switchboard.errors import ApiError
 from switchboard.server.logs import configure_logging
 
 RUNNING_FILE = "running.json"
@@ -80,7 +80,4 @@ def open_database(settings: Settings) -> Iterator[psycopg.Connection]:
     except psycopg.errors.InsufficientPrivilege:
         raise ApiError("forbidden", "Permission denied. Use a login that is a member of switchboard_admin.") from None
     except psycopg.Error as error:
-        if error.sqlstate not in CODE_BY_SQLSTATE:
-            raise to_api_error(error) from None
-        details = json.loads(error.diag.message_detail or "{}")
-        raise ApiError(CODE_BY_SQLSTATE[error.sqlstate], error.diag.message_primary or "", details) from None
+        raise to_api_error(error) from None

@@ -77,7 +77,12 @@ def with_options(database_url: str, options: str) -> dict[str, Any]:
 
 
 def apply_migrations(database_url: str) -> None:
-    """Apply and record new migrations, and replay the functions, all in one transaction."""
+    """Apply and record new migrations, and replay the functions, all in one transaction.
+
+    yoyo's documented apply_migrations cannot do this. It commits each migration on a connection of its own, records it
+    afterwards, and runs post-apply.py only if there was a new migration. The methods used instead are not documented,
+    so pyproject.toml pins yoyo's version.
+    """
     migrations = read_migrations(glob.escape(str(DB / "migrations")))
     with connect_as_owner(database_url) as backend:
         backend.break_lock()  # only a killed run can have left it

@@ -40,7 +40,7 @@ class Operation:
 
 
 @dataclass(frozen=True)
-class Register:
+class Commands:
     operations: dict[str, Operation]  # by command
     error: ApiError | click.UsageError | None = None  # why they could not be read
 
@@ -79,16 +79,16 @@ class RegisterGroup(click.Group):
             formatter.write_text(f"The full list of commands is read from the database. {escape(str(error))}")
 
 
-def read_register(context: click.Context) -> Register:
+def read_register(context: click.Context) -> Commands:
     if "register" not in context.meta:
         try:
             with open_database(find_settings()) as connection:
                 cursor = connection.cursor(row_factory=class_row(Operation))
                 cursor.execute("select command, name, description, input_schema from switchboard.operations")
-                context.meta["register"] = Register({operation.command: operation for operation in cursor})
+                context.meta["register"] = Commands({operation.command: operation for operation in cursor})
         except (ApiError, click.UsageError) as error:
-            context.meta["register"] = Register({}, error)
-    register: Register = context.meta["register"]
+            context.meta["register"] = Commands({}, error)
+    register: Commands = context.meta["register"]
     return register
 
 

@@ -9,7 +9,7 @@ from psycopg.types.json import Jsonb
 from switchboard.config import Settings
 from switchboard.crypto import Keyring
 from switchboard.errors import ApiError
-from switchboard.operations import Json, complete_answer, take_signing_secret
+from switchboard.operations import Json, add_secret_and_url, split_signing_secret
 
 
 @dataclass
@@ -20,13 +20,13 @@ class Runner:
 
     def run(self, operation: str, arguments: Json, needs_secret: bool) -> Json:
         """Return the operation's answer. A text that the database returns in pieces is read to its end."""
-        secret = take_signing_secret(arguments) if needs_secret else None
+        arguments, secret = split_signing_secret(arguments) if needs_secret else (arguments, None)
         encrypted = self._keyring.encrypt(secret) if secret else None
         answer = self._execute(operation, arguments, encrypted)
         while answer.get("next_offset"):
             piece = self._execute(operation, arguments | {"offset": answer["next_offset"]})
             answer = piece | {"text": answer["text"] + piece["text"]}
-        return complete_answer(answer, secret, self.settings.base_url)
+        return add_secret_and_url(answer, secret, self.settings.base_url)
 
     def find_slug(self, endpoint_id: str) -> str:
         return self._slugs.get(endpoint_id, endpoint_id)

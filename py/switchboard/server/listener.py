@@ -53,7 +53,7 @@ class Listener:
     async def run(self, database: Database) -> None:
         while True:
             try:
-                async with await database.connect() as connection:
+                async with await database.connect_for_listen() as connection:
                     if not await database.can_listen(connection):
                         log.warning("Polling for todos, because of a connection pooler. Set SWITCHBOARD_LISTEN_URL.")
                         return

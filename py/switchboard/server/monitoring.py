@@ -14,6 +14,7 @@ from starlette.routing import Route
 
 from switchboard.database import Database
 from switchboard.errors import ApiError
+from switchboard.server.bearer import bearer_token
 from switchboard.server.limits import RateLimits
 
 log = logging.getLogger(__name__)
@@ -80,7 +81,9 @@ class Monitoring:
         query = "select array(select name from switchboard.jobs where late order by name)"
         try:
             async with asyncio.timeout(TIMEOUT_SECONDS):
-                late_jobs = await self._database.value_for("readyz", query)  # anybody can call it, so limit its share
+                late_jobs = await self._database.value_within_share(
+                    "readyz", query
+                )  # anybody can call it, so limit its share
         except (ApiError, TimeoutError):
             return JSONResponse({"status": "unavailable"}, 503)
         return JSONResponse({"status": "ok", "late_jobs": late_jobs})
@@ -97,8 +100,8 @@ class Monitoring:
     def _authenticate(self, request: Request) -> None:
         if not self._token:
             raise ApiError("not_found", "Metrics are turned off. Set SWITCHBOARD_METRICS_TOKEN.")
-        scheme, _, token = request.headers.get("authorization", "").partition(" ")
-        if scheme.lower() != "bearer" or not hmac.compare_digest(token.encode("latin-1"), self._token.encode()):
+        token = bearer_token(request.headers)
+        if not hmac.compare_digest(token.encode("latin-1"), self._token.encode()):
             self._limits.limit_failures(request)
             raise ApiError("unauthenticated", "Send SWITCHBOARD_METRICS_TOKEN as a bearer token.")
 

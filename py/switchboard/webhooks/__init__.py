@@ -1,1 +1,1 @@
-"""Incoming webhooks."""
+"""Receives incoming webhooks and calls notify hooks."""

@@ -40,7 +40,7 @@ class IncomingWebhooks:
             await self.database.rows("select switchboard.refuse_delivery(%s, %s)", token, str(reason))
             raise ApiError("unauthenticated", "The delivery could not be verified.") from None
         self.limits.limit_requests(webhook_id)
-        answer = await self.database.value_for(
+        answer = await self.database.value_within_share(
             endpoint_id,
             "select switchboard.receive_delivery(%s, %s, %s, %s)",
             token,

@@ -13,6 +13,8 @@ from datetime import datetime
 
 from starlette.datastructures import Headers
 
+from switchboard.server.bearer import bearer_token
+
 TOLERANCE_SECONDS = 300
 MAX_SIGNATURES = 10
 ID_AND_EVENT_HEADERS = (
@@ -94,8 +96,8 @@ def verify_cairn(delivery: Delivery, keys: list[bytes]) -> None:
 def verify_generic(delivery: Delivery, keys: list[bytes]) -> None:
     """The token in the URL is enough. If a bearer token is sent as well, it must be the same."""
     if "authorization" in delivery.headers:
-        scheme, _, token = delivery.header("authorization").partition(b" ")
-        if scheme.lower() != b"bearer" or not hmac.compare_digest(token, delivery.token.encode()):
+        token = bearer_token(delivery.headers)
+        if not hmac.compare_digest(token.encode("latin-1"), delivery.token.encode()):
             raise VerificationError("invalid_token")
 
 
