@@ -17,8 +17,9 @@ from switchboard.operations import Json
 NOTICE = "<!-- Written by `make docs`. Do not edit. -->"
 
 OPERATIONS_INTRODUCTION = """\
-Each operation has the same arguments over [MCP](../agents.md), in [REST and the commands](../rest.md), and in
-[`switchboard.run`](sql.md#run). Required arguments are **bold**. `/api/v1/openapi.json` describes the answers."""
+Each operation has the same arguments in [REST and the commands](../rest.md) and in [`switchboard.run`](sql.md#run).
+[Agents](../agents.md) get a subset of these operations and arguments, and must pass `lease_token`.
+Required arguments are **bold**. `/api/v1/openapi.json` describes the answers."""
 
 SQL_INTRODUCTION = """\
 The [functions](#functions), [views](#views), [types](#types) and [errors](#errors) of the schema `switchboard`.
