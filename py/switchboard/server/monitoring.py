@@ -81,9 +81,8 @@ class Monitoring:
         query = "select array(select name from switchboard.jobs where late order by name)"
         try:
             async with asyncio.timeout(TIMEOUT_SECONDS):
-                late_jobs = await self._database.value_within_share(
-                    "readyz", query
-                )  # anybody can call it, so limit its share
+                # Anybody can call this, so limit its share of the pool.
+                late_jobs = await self._database.value_within_share("readyz", query)
         except (ApiError, TimeoutError):
             return JSONResponse({"status": "unavailable"}, 503)
         return JSONResponse({"status": "ok", "late_jobs": late_jobs})
