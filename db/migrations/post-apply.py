@@ -9,7 +9,7 @@ FUNCTIONS = Path(__file__).resolve().parent.parent / "functions"
 
 
 def replay_functions(connection: psycopg.Connection) -> None:
-    connection.execute("set local check_function_bodies = off")  # so that the files load in any order
+    connection.execute("set local check_function_bodies = off")  # a body may call a function of a later file
     connection.execute("set local search_path = switchboard_private, pg_temp")
     connection.execute("set local standard_conforming_strings = on")
     for path in [*sorted(FUNCTIONS.glob("*/*.sql")), FUNCTIONS / "views.sql", FUNCTIONS / "grants.sql"]:

@@ -1,4 +1,5 @@
 -- The register of operations. To add one, add a row here, a function switchboard_private.op_<name>(request) and a test.
+-- The arguments are defined in argument_schemas.sql. Files load in alphabetical order, so that one comes first.
 --
 -- access   default: in every new endpoint's grant. by_name: can be granted to an endpoint. Operators may call both.
 --          operator: operators only. administrator: only through run().
@@ -251,125 +252,6 @@ with register (name, access, target, route, command, required, optional, descrip
     ('remove_identity', 'administrator', null, null, 'human identity remove',
      '{id}', '{}',
      'Remove an identity, and end the sessions that it started.')
-
--- An argument has the same schema in every operation. Its example is JSON, unless its type is string.
-), arguments (name, type, rules, example, description) as (values
-    ('account', 'string', '{"maxLength": 255}', '7d1c0f52', 'The subject ("sub") in the provider''s ID tokens.'),
-    ('action', 'string', '{"enum": ["retry", "release", "discard", "move"]}', 'retry', 'What to do with each todo.'),
-    ('after', 'array', '{"items": {"type": "string"}}', '["01b8fa21-6c00-7d3e-9f52-4a7c1e0b8d36"]',
-     'The ids of todos that must be done first.'),
-    ('all_matching', 'boolean', '{}', 'true', 'Instead of ids: all todos that pass the filters and allow the action.'),
-    ('answer', 'string', '{}', 'Yes', 'One of the choices, or any other text of up to 2,000 bytes.'),
-    ('assignee', 'string', '{}', 'agent',
-     'The only one who may claim it: the endpoint''s slug, its owner or a bound login.'),
-    ('available_at', 'string', '{"format": "date-time"}', '2030-01-31T09:00:00Z',
-     'It cannot be claimed before this time.'),
-    ('before', 'string', '{}', '019b5c3e-7a41-7c2d-9f10-3b8e5d6a4c21', 'The last id of the previous page.'),
-    ('channels', 'boolean', '{}', 'true', 'Refuse MCP 2026-07-28, so that Claude Code uses a revision with channels.'),
-    ('choices', 'array', '{"items": {"type": "string"}}', '["Yes", "No"]', 'Up to 10 suggested answers.'),
-    ('claim_next', 'boolean', '{}', 'true', 'Also claim the next todo, returned as next.'),
-    ('dedupe_hours', 'integer', '{"minimum": 0, "maximum": 720}', '24',
-     'Ignore a repeated delivery for this many hours, even if its todo has ended. Default 0.'),
-    ('delay_seconds', 'integer', '{"minimum": 0, "maximum": 31536000}', '600', 'It cannot be claimed for this long.'),
-    ('endpoint', 'string', '{}', 'agent', 'The slug or id of an endpoint.'),
-    ('expires_at', 'string', '{"format": "date-time"}', '2030-01-31T09:00:00Z', 'When it stops working.'),
-    ('field', 'string', '{"enum": ["payload", "result"]}', 'payload', 'Return only this field, as JSON text.'),
-    ('force', 'boolean', '{}', 'true', 'Act on a todo that somebody else has claimed.'),
-    ('grace_seconds', 'integer', '{"minimum": 0, "maximum": 604800}', '3600',
-     'How long the old credential keeps working.'),
-    ('human', 'string', '{}', 'me', 'The name or id of a person. Only administrators need it.'),
-    ('id', 'string', '{}', '019b5c3e-7a41-7c2d-9f10-3b8e5d6a4c21',
-     'The id, as returned by a create or list operation.'),
-    ('idempotency_key', 'string', '{}', 'review-42', 'Up to 512 bytes.'),
-    ('ids', 'array', '{"items": {"type": "string"}}', '["01b8fa21-6c00-7d3e-9f52-4a7c1e0b8d36"]', 'The ids of todos.'),
-    ('ignore_actors', 'array', '{"items": {"type": "string", "maxLength": 200}}', '["review-bot"]',
-     'Ignore events caused by these accounts: logins, or Slack user or bot ids. "none" clears the list.'),
-    ('ignore_events', 'array', '{"items": {"type": "string", "maxLength": 200}}', '["star", "issues.labeled"]',
-     'Ignore these events, given as type or type.action. "none" clears the list.'),
-    ('ignore_fields', 'array', '{"items": {"type": "string", "maxLength": 200}}', '["sender.type=Bot"]',
-     'Ignore bodies with one of these fields, given as path or path=value, such as sender.type=Bot. '
-     '"none" clears the list.'),
-    ('include_payload', 'boolean', '{}', 'true', 'Also return the payload and the result of each todo.'),
-    ('issuer', 'string', '{"maxLength": 255}', 'https://id.example.org', 'The value of SWITCHBOARD_OIDC_ISSUER.'),
-    ('kind', 'string', '{"maxLength": 128}', 'review', 'A label for the kind of work.'),
-    ('lease_token', 'string', '{}', '5f0c1d7e9a3b4c68', 'The token that the claim returned.'),
-    ('lease_ttl_seconds', 'integer', '{"minimum": 1}', '600', 'Length of the lease, up to 86400.'),
-    ('limit', 'integer', '{"minimum": 1}', '20', 'Default 50, up to 200.'),
-    ('login', 'string', '{}', 'mailer', 'A member of the role switchboard_worker.'),
-    ('max_attempts', 'integer', '{"minimum": 1, "maximum": 100}', '3', 'Default 5.'),
-    ('max_claim_seconds', 'integer', '{"minimum": 1, "maximum": 2592000}', '7200',
-     'How long a claim can last, including heartbeats. Initially 86400.'),
-    ('max_webhooks', 'integer', '{"minimum": 0, "maximum": 50}', '10',
-     'How many incoming webhooks the endpoint may have.'),
-    ('minutes', 'integer', '{"minimum": 1, "maximum": 1440}', '60', 'How long the link is valid. Default 10.'),
-    ('name', 'string', '{"maxLength": 100}', 'alice', 'A name of your choice.'),
-    ('never_expires', 'boolean', '{}', 'true', 'Remove the expiry.'),
-    ('offset', 'integer', '{"minimum": 0}', '0', '0, or the last next_offset.'),
-    ('operations', 'array', '{"items": {"type": "string"}}', '["default", "create_todo"]',
-     'All operations that the endpoint may call. "default" stands for the default grant, "none" for nothing.'),
-    ('payload', 'object', '{}', '{"number": 42}', 'The data for the work, up to 256 KiB.'),
-    ('period', 'string', '{"enum": ["hour", "day", "week"]}', 'day', 'How far to look back. Default hour.'),
-    ('policy', 'object', '{"properties": {
-        "max_in_flight": {"type": "integer", "minimum": 0, "maximum": 10000},
-        "max_claims_per_window": {"type": "integer", "minimum": 0, "maximum": 1000000},
-        "window": {"type": "object", "required": ["period"], "properties": {
-            "period": {"type": "string", "enum": ["hour", "day", "week"]},
-            "tz": {"type": "string", "description": "A time zone such as Europe/Berlin. Default UTC."},
-            "start": {"type": "string", "description": "HH:MM. Default 00:00."},
-            "weekday": {"type": "string", "description": "Mon to Sun. Required for a week."}}}}}',
-     '{"max_claims_per_window": 20, "window": {"period": "day"}}',
-     'One limit or both. max_claims_per_window needs a window.'),
-    ('progress', 'string', '{}', 'Tests are running', 'All progress so far, for the next attempt.'),
-    ('quarantine', 'boolean', '{}', 'true', 'Keep new todos from agents until an operator releases them.'),
-    ('question', 'string', '{}', 'May I merge it?', 'Up to 2,000 bytes.'),
-    ('question_number', 'integer', '{"minimum": 1}', '1', 'Refuse the answer if another question is open by now.'),
-    ('queue', 'string', '{}', 'github', 'The name of a queue.'),
-    ('queues', 'array', '{"items": {"type": "string"}}', '["github"]', 'The names of queues.'),
-    ('reason', 'string', '{}', 'Waiting for the release', 'A note that tells others why.'),
-    ('result', 'object', '{}', '{"summary": "Reviewed"}', 'What happened.'),
-    ('retention_days', 'integer', '{"minimum": 1, "maximum": 3650}', '90',
-     'How long ended todos, events and the audit log are kept. The audit log is kept for at least 30 days.'),
-    ('retention_rows', 'integer', '{"minimum": 0, "maximum": 1000000}', '100000',
-     'How many ended todos, and how many events, are kept; 0 for no limit.'),
-    ('retry', 'boolean', '{}', 'false', 'false if another attempt cannot help.'),
-    ('search', 'string', '{"maxLength": 512}', 'timeout',
-     'Four or more characters of an id, an idempotency key, or words of the title, owner, error or open question.'),
-    ('signing_secret', 'string', '{}', 'whsec_ZXhhbXBsZS1leGFtcGxlLWV4YW1wbGUt',
-     'Generated if left out. Generic and open webhooks have none.'),
-    ('slug', 'string', '{}', 'reviewer', 'The name of the endpoint in its URL.'),
-    ('sort', 'string', '{"enum": ["newest", "oldest"]}', 'oldest', 'Which todos come first. Default newest.'),
-    ('source', 'string', '{"maxLength": 128}', 'ci', 'A label for where the work comes from.'),
-    ('source_type', 'string',
-     '{"enum": ["github", "gitea", "stripe", "slack", "standard", "cairn", "generic", "open"]}', 'github',
-     'The sender.'),
-    ('state', 'string', '{"enum": ["pending", "claimed", "done", "failed"]}', 'failed', 'Only todos in this state.'),
-    ('status', 'string',
-     '{"enum": ["pending", "scheduled", "blocked", "claimed", "retrying", "dead_letter", "done"]}', 'dead_letter',
-     'Only todos with this status, which is more precise than the state.'),
-    ('subject', 'string', '{}', 'github', 'A queue, or the id of a todo, webhook, event or hook.'),
-    ('target', 'string', '{}', 'reviewer', 'The slug or id of another endpoint of the same person.'),
-    ('title', 'string', '{}', 'Review pull request 42', 'Cut to 500 characters.'),
-    ('to_queue', 'string', '{}', 'github', 'The queue to move the todos to.'),
-    ('types', 'array', '{"items": {"type": "string", "enum": ["todo.ready", "todo.question"]}}', '["todo.question"]',
-     'What the hook is called for. Default todo.ready.'),
-    ('until', 'string', '{"format": "date-time"}', '2030-01-31T09:00:00Z', 'When the pause ends.'),
-    ('url', 'string', '{"maxLength": 2000}', 'https://example.com/hooks/switchboard', 'The URL to call.'),
-    ('wait_seconds', 'integer', '{"minimum": 0, "maximum": 86400}', '30',
-     'Wait this long for work. Cut to 50 without MCP tasks.'),
-    ('webhook', 'string', '{}', '6f1c2a9e-3b7d-4c58-9a41-0d2e8b5f7c13', 'The id of an incoming webhook.'),
-    ('webhook_source_types', 'array', '{"items": {"type": "string",
-        "enum": ["github", "gitea", "stripe", "slack", "standard", "cairn", "generic"]}}', '["github"]',
-     'The senders for which the agent may create webhooks. Initially all.')
-
--- The list of tools takes up an agent's context, so it has no examples and does not describe what is obvious.
-), schemas (name, example, for_people, for_agents) as (
-    select a.name, e.example, s.schema || jsonb_build_object('examples', array[e.example]),
-           case when a.name in ('delay_seconds', 'field', 'id', 'include_payload', 'lease_token', 'queue', 'queues',
-                                'lease_ttl_seconds', 'reason', 'state', 'url')
-                then s.schema - 'description' else s.schema end
-    from arguments a,
-        lateral (select case a.type when 'string' then to_jsonb(a.example) else a.example::jsonb end) e (example),
-        lateral (select jsonb_build_object('type', a.type, 'description', a.description) || a.rules::jsonb) s (schema)
 )
 insert into operations (name, access, target, http_method, http_path, command, description, input_schema, agent_schema)
 select r.name, r.access, r.target, split_part(r.route, ' ', 1), '/api/v1' || split_part(r.route, ' ', 2), r.command,
@@ -381,11 +263,11 @@ select r.name, r.access, r.target, split_part(r.route, ' ', 1), '/api/v1' || spl
                               'properties', p.for_agents - '{endpoint,force,search,sort,status}'::text[],
                               'required', array_remove(r.required::text[], 'endpoint')) end
 from register r, lateral (
-    -- An argument that is missing from the list above gives a null key, which fails the migration.
+    -- An argument that is missing from argument_schemas gives a null key, which fails the migration.
     -- The example of an operation has its required arguments and the first optional one.
     select coalesce(jsonb_object_agg(s.name, s.for_people), '{}'),
            coalesce(jsonb_object_agg(s.name, s.for_agents), '{}'),
            coalesce(jsonb_object_agg(s.name, s.example) filter (
                where used.position <= cardinality(r.required::text[]) + 1 and s.name <> 'signing_secret'), '{}')
     from unnest(r.required::text[] || r.optional::text[]) with ordinality used (name, position)
-    left join schemas s using (name)) p (for_people, for_agents, example);
+    left join argument_schemas s using (name)) p (for_people, for_agents, example);
