@@ -28,27 +28,27 @@ create table identities (
 );
 
 create table endpoints (
-    id               uuid primary key default gen_random_uuid(),
-    human_id         uuid not null references humans,
-    slug             text collate "C" not null unique,
-    queues           text[] collate "C" not null,
-    operations       text[] not null,
-    lease_seconds    integer not null default 300,
-    max_claim_seconds integer not null default 86400,     -- heartbeats cannot extend a claim beyond this
-    retention_days   integer not null default 30,
-    retention_rows   integer not null default 500000,     -- 0: no limit
-    max_webhooks     integer not null default 10,
-    webhook_source_types text[],                          -- those that its agent may create; null: all but open
-    channels         boolean not null default false,
-    created_at       timestamptz not null,
-    expires_at       timestamptz,
-    revoked_at       timestamptz,
-    active_until     timestamptz not null generated always as (
+    id                   uuid primary key default gen_random_uuid(),
+    human_id             uuid not null references humans,
+    slug                 text collate "C" not null unique,
+    queues               text[] collate "C" not null,
+    operations           text[] not null,
+    lease_seconds        integer not null default 300,
+    max_claim_seconds    integer not null default 86400,            -- heartbeats cannot extend a claim beyond this
+    retention_days       integer not null default 30,
+    retention_rows       integer not null default 500000,           -- 0: no limit
+    max_webhooks         integer not null default 10,
+    webhook_source_types text[],                                    -- for its agent's webhooks; null: all but open
+    channels             boolean not null default false,
+    created_at           timestamptz not null,
+    expires_at           timestamptz,
+    revoked_at           timestamptz,
+    active_until         timestamptz not null generated always as (
         case when revoked_at is null then coalesce(expires_at, 'infinity') else '-infinity' end) stored,
     -- Copied from other tables by refresh_endpoint(), to save creates and claims a query each.
-    assignees        text[] collate "C" not null default '{}',
-    limited_queues   text[] collate "C" not null default '{}',  -- those with a budget or a pause
-    has_notify_hooks boolean not null default false
+    assignees            text[] collate "C" not null default '{}',
+    limited_queues       text[] collate "C" not null default '{}',  -- those with a budget or a pause
+    has_notify_hooks     boolean not null default false
 );
 create index endpoints_human on endpoints (human_id);
 
@@ -64,7 +64,7 @@ create table credentials (
     name         text,
     created_at   timestamptz not null,
     expires_at   timestamptz,
-    last_used_at timestamptz,                             -- up to a minute late
+    last_used_at timestamptz,                                    -- up to a minute late
     check ((kind = 'endpoint') = (endpoint_id is not null))
 );
 create index credentials_endpoint on credentials (endpoint_id);
@@ -226,19 +226,19 @@ create table notify_hooks (
 );
 
 create table outbox (
-    endpoint_id   uuid not null,
-    id            uuid not null,
-    hook_id       uuid not null,
-    todo_id       uuid,                                   -- null for a test call
-    queue         text collate "C" not null,              -- '' for a test call
-    reason        text not null
+    endpoint_id     uuid not null,
+    id              uuid not null,
+    hook_id         uuid not null,
+    todo_id         uuid,                                 -- null for a test call
+    queue           text collate "C" not null,            -- '' for a test call
+    reason          text not null
         check (reason in ('created', 'requeued', 'unblocked', 'reopened', 'stalled', 'missed', 'question', 'test')),
     question_number integer,                              -- set if the reason is question
-    tries         integer not null default 0,
-    last_tried_at timestamptz,
-    due_at        timestamptz,
-    outcome       text check (outcome in ('delivered', 'failed', 'skipped')),
-    error         text,
+    tries           integer not null default 0,
+    last_tried_at   timestamptz,
+    due_at          timestamptz,
+    outcome         text check (outcome in ('delivered', 'failed', 'skipped')),
+    error           text,
     primary key (endpoint_id, id),
     check ((due_at is null) = (outcome is not null))
 );
@@ -292,19 +292,19 @@ create table queue_stall_nudges (
 -- Incoming webhooks
 
 create table webhooks (
-    endpoint_id      uuid not null references endpoints,
-    id               uuid not null default gen_random_uuid(),
-    source_type      text not null,
-    queue            text collate "C" not null,
-    routes           uuid[] not null default '{}',        -- other endpoints that get each delivery
-    quarantine       boolean not null default false,
-    dedupe_hours     integer not null,
-    token_digest     bytea not null unique,
-    encrypted_secret bytea,
-    previous_digest  bytea unique,
-    previous_secret  bytea,
-    previous_until   timestamptz,                         -- the previous token or secret works until then
-    created_at       timestamptz not null,
+    endpoint_id       uuid not null references endpoints,
+    id                uuid not null default gen_random_uuid(),
+    source_type       text not null,
+    queue             text collate "C" not null,
+    routes            uuid[] not null default '{}',       -- other endpoints that get each delivery
+    quarantine        boolean not null default false,
+    dedupe_hours      integer not null,
+    token_digest      bytea not null unique,
+    encrypted_secret  bytea,
+    previous_digest   bytea unique,
+    previous_secret   bytea,
+    previous_until    timestamptz,                        -- the previous token or secret works until then
+    created_at        timestamptz not null,
     -- See webhooks/ignoring.sql.
     ignore_actors     text[] not null default '{}',
     ignore_events     text[] not null default '{}',

@@ -60,7 +60,8 @@ begin
     from endpoints e, unnest(e.queues) q, oldest_trusted_todo(e, q) t
     where e.has_notify_hooks and e.active_until > p_now and t.waiting_since < p_now - interval '2 minutes'
       and exists (select from notify_hooks h
-                  where h.endpoint_id = e.id and 'todo.ready' = any (h.types) and h.disabled_until is null and (h.queues is null or q = any (h.queues)))
+                  where h.endpoint_id = e.id and 'todo.ready' = any (h.types) and h.disabled_until is null
+                    and (h.queues is null or q = any (h.queues)))
       and has_room(e, q)
       -- A queue that reopens gets one call, not a nudge as well.
       and not exists (select from deferred_queues d where d.endpoint_id = e.id and d.queue = q)
