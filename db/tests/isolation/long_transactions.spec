@@ -18,7 +18,8 @@ step rollback     { rollback; }
 
 session other
 step claim        { select title, attempt from claim_next('agent', 'other', null, 3600, 2); }
-step move_on      { do $$ begin perform advance_clock('1 minute'), create_todo('agent', 'inbox', 'Newer'), advance_hints(); end $$; }
+step move_on      { do $$ begin perform advance_clock('1 minute'), create_todo('agent', 'inbox', 'Newer'),
+                    advance_hints(); end $$; }
 step refresh      { do $$ begin perform refresh_scan_hints(); end $$; }
 step revoke       { select revoke_endpoint('agent')->>'slug' as revoked; }
 step retire       { select retire_endpoints(); }
