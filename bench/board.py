@@ -135,7 +135,7 @@ async def measure_pages(client: httpx2.AsyncClient) -> float:
     todo_id = run("list_todos", endpoint="agent-0")["todos"][0]["id"]
     medians = []
     for path in *PATHS, f"/todos/{todo_id}":
-        responses = [(await client.get(path)).raise_for_status() for _ in range(11)]
+        responses = [(await client.get(path)).raise_for_status() for _ in range(7)]
         medians.append(1000 * median(response.elapsed.total_seconds() for response in responses))
         print(f"{path:<44} {medians[-1]:5.0f} ms {len(responses[0].content) / 1000:4.0f} kB")
     return max(medians)
