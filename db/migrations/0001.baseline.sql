@@ -334,7 +334,7 @@ create table events (
     primary key (endpoint_id, id)
 );
 create index events_webhook on events (webhook_id, endpoint_id, id);
-create index events_delivery on events (webhook_id, delivery_id, received_at);
+create index events_delivery on events (delivery_id, received_at);
 
 -- No samples of content in the planner's statistics: the estimates of EXPLAIN would reveal them to other endpoints.
 alter table todos alter title set statistics 0, alter payload set statistics 0, alter result set statistics 0,

@@ -130,8 +130,8 @@ declare
     v_stored switchboard.created_todo;
 begin
     select e.todo_id, e.queue, false into v_stored.id, v_stored.queue, v_stored.created from events e
-    where p_webhook.dedupe_hours > 0
-      and e.endpoint_id = p_target.id and e.webhook_id = p_webhook.id and e.delivery_id = p_event.delivery_id
+    where p_webhook.dedupe_hours > 0 and e.delivery_id = p_event.delivery_id
+      and (e.endpoint_id = p_target.id and e.webhook_id = p_webhook.id) is true  -- only events_delivery fits
       and e.received_at > p_event.received_at - p_webhook.dedupe_hours * interval '1 hour'
     order by e.received_at desc limit 1;
 
