@@ -17,8 +17,8 @@ from switchboard.operations import Json, Operations
 INSTRUCTIONS = """\
 This is a work queue. Call claim_next and do what the todo requires. Then call complete with its id, its lease_token \
 and claim_next: true. The answer has the following todo in "next". Repeat until you get "empty": true.
-To wait for new todos, call claim_next with wait_seconds. If it moves to the background, end your turn; its result \
-will wake you. When a channel message says that a todo is ready, call claim_next.
+To wait for new todos, call claim_next with wait_seconds: 86400. If it moves to the background, end your turn; its \
+result will wake you. When a channel message says that a todo is ready, call claim_next.
 Read a todo's "previous" and "conversation" first. Call heartbeat before lease_expires_at to get more time. After a \
 pause, call it to check that the todo is yours. Call fail if the work went wrong, release with a delay if you are \
 rate limited, and ask if a person must decide. After a conflict error, claim another todo.

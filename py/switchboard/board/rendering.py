@@ -32,7 +32,11 @@ class Renderer:
     def __init__(self, base_url: str) -> None:
         self._root = urlsplit(base_url).path
         self._templates = Environment(
-            loader=PackageLoader("switchboard.board"), autoescape=True, trim_blocks=True, lstrip_blocks=True
+            loader=PackageLoader("switchboard.board"),
+            autoescape=True,
+            trim_blocks=True,
+            lstrip_blocks=True,
+            auto_reload=False,
         )
         self._templates.globals.update(href=self.href, base_url=base_url, actions=ACTIONS)
         self._templates.filters.update(relative=relative_time, clock=clock_time, json=format_json, status=todo_status)

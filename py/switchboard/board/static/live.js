@@ -3,6 +3,7 @@
 import { regions, updateRegions } from "./regions.js";
 
 const RECONNECT_MILLISECONDS = 3000;
+const TITLE_MILLISECONDS = 60000;
 
 const offlineNotice = document.getElementById("offline");
 let stream, reconnectTimer;
@@ -29,7 +30,15 @@ async function reconnect() {
   else offlineNotice.hidden = false;
 }
 
+// The title has the number of problems, so it must stay current in a hidden tab too.
+async function updateHiddenTitle() {
+  if (!document.hidden) return;
+  const response = await fetch(location.href).catch(() => null);
+  if (response?.ok) document.title = new DOMParser().parseFromString(await response.text(), "text/html").title;
+}
+
 if (regions.length > 0) {
   document.addEventListener("visibilitychange", connect);
+  setInterval(updateHiddenTitle, TITLE_MILLISECONDS);
   connect();
 }

@@ -89,3 +89,12 @@ def test_answering_takes_one_click_and_never_answers_a_later_question(open_page,
     outdated.keyboard.press("Enter")
     conversation = agent.call("claim_next", wait_seconds=8)["todo"]["conversation"]
     assert [exchange["answer"] for exchange in conversation] == ["Yes", "Tomorrow"]
+
+
+def test_a_hidden_tab_shows_new_problems_in_its_title(page, admin):
+    page.add_init_script("Object.defineProperty(document, 'hidden', {value: true})")
+    page.clock.install()
+    page.reload()
+    admin.column("select switchboard.pause_queue('agent', 'work')")
+    page.clock.fast_forward("01:00")
+    expect(page).to_have_title(re.compile(r"^\(1\)"))
