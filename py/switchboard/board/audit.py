@@ -52,15 +52,16 @@ LABELS = {
     "source_type": "Sender",
     "url": "URL",
 }
-# Of an object that was created or deleted, only these fields are shown.
+# Only these fields are shown when an object with an id is created or deleted.
 MAIN_FIELDS = {"queue", "queues", "source_type", "url", "issuer", "account"}
 
 
-def describe(entry: Json) -> str:
-    return SENTENCES.get(entry["operation"], "ran {1} {0}").format(entry["subject"] or "", entry["operation"]).strip()
+def audit_sentence(entry: Json) -> str:
+    sentence = SENTENCES.get(entry["operation"], "ran {operation} {0}")
+    return sentence.format(entry["subject"] or "", operation=entry["operation"]).strip()
 
 
-def list_changes(entry: Json, slugs: dict[str, str]) -> Iterator[str]:
+def audit_changes(entry: Json, slugs: dict[str, str]) -> Iterator[str]:
     before, after = entry["before"], entry["after"]
     if entry["operation"].endswith("_webhook_route"):
         before, after = ({"routes": [slugs.get(id, id) for id in ids]} for ids in (before, after))

@@ -1,4 +1,4 @@
-"""Shows other people's text and JSON as HTML of a limited size. Sizes are in bytes, after escaping."""
+"""Shows untrusted text and JSON as HTML of a limited size. Sizes are in bytes, after escaping."""
 
 import json
 import re
@@ -13,19 +13,19 @@ MIN_ENTRY_BYTES = 200
 
 
 def size(html: str) -> int:
-    """Characters that change the writing direction will be replaced by longer escape sequences."""
+    """Includes the three bytes that Renderer.page adds to each character that changes the writing direction."""
     return len(html.encode()) + 3 * len(re.findall("[\u202a-\u2069]", html))
 
 
-def beginning(text: str, limit: int) -> str:
+def fitting_prefix(text: str, limit: int) -> str:
     text = text[: max(limit, 0)]
     while text and size(escape(text)) > limit:
         text = text[: len(text) * 9 // 10]
     return text
 
 
-def cut(text: str, limit: int) -> str:
-    shown = beginning(text, limit)
+def cut_to_bytes(text: str, limit: int) -> str:
+    shown = fitting_prefix(text, limit)
     return text if shown == text else shown + "…"
 
 
@@ -40,7 +40,7 @@ def linked_text(text: str, limit: int) -> Markup:
         elif size(escape(part)) <= room:
             html += part
         else:
-            return html + cut(part, room)
+            return html + cut_to_bytes(part, room)
     return html
 
 
@@ -49,17 +49,18 @@ def json_tree(value: Any, id: str, limit: int, depth: int = 0) -> Markup:
     if isinstance(value, str):
         return linked_text(value or '""', limit)
     if not isinstance(value, dict | list) or not value or depth == MAX_DEPTH:
-        return Markup("<code>{}</code>").format(cut(json.dumps(value, ensure_ascii=False), limit))
+        return Markup("<code>{}</code>").format(cut_to_bytes(json.dumps(value, ensure_ascii=False), limit))
 
     html = Markup()
     for index, (key, item) in enumerate(value.items() if isinstance(value, dict) else enumerate(value)):
-        room, left = limit - size(html), len(value) - index
+        room = limit - size(html)
+        entries_left = len(value) - index
         if room < MIN_ENTRY_BYTES:
-            html += Markup("<small>{:,} more not shown</small>").format(left)
+            html += Markup("<small>{:,} more not shown</small>").format(entries_left)
             break
         # One large entry must leave room for those after it.
-        reserved = min((left - 1) * 2 * MIN_ENTRY_BYTES, room // 2)
-        html += json_entry(cut(str(key), 100), item, f"{id}-{index}", room - reserved, depth + 1)
+        reserved = min((entries_left - 1) * 2 * MIN_ENTRY_BYTES, room // 2)
+        html += json_entry(cut_to_bytes(str(key), 100), item, f"{id}-{index}", room - reserved, depth + 1)
     return html
 
 

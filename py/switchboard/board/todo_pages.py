@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 
-from switchboard.board.json_view import beginning
+from switchboard.board.json_view import fitting_prefix
 from switchboard.board.visit import Visit
 from switchboard.errors import ApiError
 from switchboard.operations import Json
@@ -35,5 +35,5 @@ async def todo_field(visit: Visit, id: str, field: str) -> Json:
     """The payload or the result as JSON text, in pieces."""
     piece = await visit.call_with_query("get_todo", "offset", id=id, field=field)
     start = (piece["next_offset"] or piece["length"]) - len(piece["text"])
-    text = beginning(piece["text"], 40_000)
+    text = fitting_prefix(piece["text"], 40_000)
     return {"id": id, "field": field, "text": text, "start": start, "end": start + len(text), "length": piece["length"]}
