@@ -6,7 +6,7 @@ from dataclasses import dataclass
 @dataclass(frozen=True)
 class Action:
     label: str  # on the button
-    done: str  # shown afterwards
+    notice: str = ""  # shown afterwards
     warning: str = ""  # if set, the operator has to confirm
     next_path: str = ""  # where to go afterwards, if not back to the same page
 

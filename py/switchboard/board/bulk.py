@@ -9,23 +9,24 @@ from switchboard.operations import Json
 
 
 def bulk_action(form: QueryParams) -> Action:
-    """The operator has to confirm discarding, and any action on todos that are not on the page."""
-    verb, selected = form.get("action", "").capitalize(), len(form.getlist("ids"))
+    """The operator has to confirm an action that discards todos or applies to all matching todos."""
+    verb = form.get("action", "").capitalize()
+    selected = len(form.getlist("ids"))
     if "all_matching" in form:
         warning = "This applies to every todo that matches now and allows the action, including those on other pages."
-        return Action(f"{verb} all matching todos", "", warning)
+        return Action(f"{verb} all matching todos", warning=warning)
     warning = "Discarded todos become dead letters." if verb == "Discard" and selected else ""
-    return Action(f"{verb} {selected} selected", "", warning)
+    return Action(f"{verb} {selected} selected", warning=warning)
 
 
-def bulk_notice(answer: Json) -> str:
+def bulk_cookie(answer: Json) -> str:
     """The value of the cookie that carries the counts to the next page."""
-    return f"{answer['changed']}-{answer['skipped']}" if "skipped" in answer else ""
+    return f"{answer['changed']}-{answer['skipped']}"
 
 
-def read_bulk_notice(cookie: str) -> Action | None:
+def bulk_notice(cookie: str) -> str:
     if not re.fullmatch("[0-9]+-[0-9]+", cookie):
-        return None
+        return ""
     changed, skipped = cookie.split("-")
     explanation = "" if skipped == "0" else " A todo is skipped if it does not allow the action now."
-    return Action("", f"{changed} changed, {skipped} skipped.{explanation}")
+    return f"{changed} changed, {skipped} skipped.{explanation}"

@@ -11,7 +11,7 @@ from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
 from switchboard.board.actions import ACTIONS
-from switchboard.board.bulk import bulk_action, bulk_notice, read_bulk_notice
+from switchboard.board.bulk import bulk_action, bulk_cookie, bulk_notice
 from switchboard.board.cache import Cache
 from switchboard.board.forms import parse_arguments, read_form
 from switchboard.board.live import LiveUpdates
@@ -46,8 +46,8 @@ class Board:
         self._cache = Cache()
         self._limits = limits
         self._renderer = Renderer(settings.base_url)
-        self._session = Cookie("session", settings.base_url)
-        self._notice = Cookie("notice", settings.base_url)
+        self._session_cookie = Cookie("session", settings.base_url)
+        self._notice_cookie = Cookie("notice", settings.base_url)
         self._sign_in = SignIn(settings, operations.database, limits, self._renderer)
 
     def routes(self) -> list[BaseRoute]:
@@ -68,7 +68,7 @@ class Board:
         context: Json = {}
         try:
             visit = await self._authenticate(request)
-            context = {"operator": visit.caller.name, "csrf_token": csrf_token(visit.caller.credential)}
+            context = {"operator": visit.caller.name}
             return await handler(page, visit)
         except ApiError as error:
             if error.code == "unauthenticated" and not is_live(request):
@@ -76,7 +76,7 @@ class Board:
             return self._renderer.page("error.html", context, error)
 
     async def _authenticate(self, request: Request) -> Visit:
-        caller = await self._operations.authenticate(self._session.get(request))
+        caller = await self._operations.authenticate(self._session_cookie.get(request))
         if caller is None or caller.kind != "session":
             self._limits.limit_failures(request)
             raise ApiError("unauthenticated", "The session has ended. Sign in again.")
@@ -87,18 +87,19 @@ class Board:
 
     async def _show(self, page: Page, visit: Visit) -> Response:
         context = await page.load(visit)
-        notice = self._notice.get(visit.request)
-        completed = ACTIONS.get(notice) or read_bulk_notice(notice)
-        response = self._render(visit, page.template, context | {"completed": completed})
-        if completed:
-            self._notice.delete(response)
+        cookie = self._notice_cookie.get(visit.request)
+        notice = ACTIONS[cookie].notice if cookie in ACTIONS else bulk_notice(cookie)
+        response = self._render(visit, page.template, context | {"notice": notice})
+        if notice:
+            self._notice_cookie.delete(response)
         return response
 
     async def _submit(self, page: Page, visit: Visit) -> Response:
         form = await read_form(visit.request)
         check_csrf_token(visit.caller.credential, form.get("_csrf", ""))
         operation = form.get("_operation", "")
-        action = bulk_action(form) if operation == "change_todos" else ACTIONS.get(operation)
+        is_bulk = operation == "change_todos"
+        action = bulk_action(form) if is_bulk else ACTIONS.get(operation)
         if action is None:
             raise ApiError("forbidden", "The board does not offer this action. Reload the page.")
         if action.warning and "_confirmed" not in form:
@@ -113,12 +114,12 @@ class Board:
         if secrets := {key: label for key, label in SHOWN_ONCE.items() if answer.get(key)}:
             return self._render(visit, "secrets.html", {"action": action, "secrets": secrets, "answer": answer})
         response = self._renderer.redirect(action.next_path or path_and_query(visit.request))
-        self._notice.set(response, bulk_notice(answer) or operation, seconds=10)
+        self._notice_cookie.set(response, bulk_cookie(answer) if is_bulk else operation, seconds=10)
         return response
 
     async def _stream(self, page: Page, visit: Visit) -> Response:
         def render(context: Json) -> str:
-            return str(self._render(visit, page.template, context | {"fragment": True}).body, "utf-8")
+            return str(self._render(visit, page.template, context | {"is_live": True}).body, "utf-8")
 
         events = self._live.stream(visit, page.load, render)
         headers = SECURITY_HEADERS | {"X-Accel-Buffering": "no"}

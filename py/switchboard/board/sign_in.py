@@ -23,7 +23,7 @@ class SignIn:
         self._database = database
         self._limits = limits
         self._renderer = renderer
-        self._session = Cookie("session", settings.base_url)
+        self._session_cookie = Cookie("session", settings.base_url)
         self._provider = Provider(settings)
 
     def routes(self) -> list[BaseRoute]:
@@ -68,15 +68,15 @@ class SignIn:
         return await self._replace_session(request, session, request.session.pop("next", "/"))
 
     async def _replace_session(self, request: Request, session: str, next_path: str) -> Response:
-        await self._database.value("select switchboard.sign_out(%s)", self._session.get(request))
+        await self._database.value("select switchboard.sign_out(%s)", self._session_cookie.get(request))
         response = self._renderer.redirect(next_path)
-        self._session.set(response, session, SESSION_SECONDS)
+        self._session_cookie.set(response, session, SESSION_SECONDS)
         return response
 
     async def _sign_out(self, request: Request) -> Response:
-        form, session = await read_form(request), self._session.get(request)
+        form, session = await read_form(request), self._session_cookie.get(request)
         check_csrf_token(session, form.get("_csrf", ""))
         await self._database.value("select switchboard.sign_out(%s)", session)
         response = self._renderer.redirect("/sign-in")
-        self._session.delete(response)
+        self._session_cookie.delete(response)
         return response
