@@ -2,20 +2,28 @@
 
 import time
 from collections.abc import Awaitable, Callable
+from typing import NamedTuple
 
 from switchboard.operations import Json
+
+KEEP_SECONDS = 60
+
+
+class Entry(NamedTuple):
+    loaded_at: float
+    answer: Json
 
 
 class Cache:
     def __init__(self) -> None:
-        self._entries: dict[str, tuple[float, Json]] = {}
+        self._entries: dict[str, Entry] = {}
 
-    async def get(self, key: str, seconds: float, load: Callable[[], Awaitable[Json]]) -> Json:
-        """The stored answer if it is younger than this, or else a new one. Answers are kept for a minute."""
+    async def get(self, key: str, max_age: float, load: Callable[[], Awaitable[Json]]) -> Json:
+        """The stored answer if it is less than max_age seconds old, or else a new one."""
         now = time.monotonic()
-        if key in self._entries and self._entries[key][0] > now - seconds:
-            return self._entries[key][1]
+        if key in self._entries and self._entries[key].loaded_at > now - max_age:
+            return self._entries[key].answer
         answer = await load()
-        self._entries = {other: entry for other, entry in self._entries.items() if entry[0] > now - 60}
-        self._entries[key] = now, answer
+        self._entries = {other: entry for other, entry in self._entries.items() if entry.loaded_at > now - KEEP_SECONDS}
+        self._entries[key] = Entry(now, answer)
         return answer

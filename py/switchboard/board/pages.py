@@ -1,12 +1,13 @@
-"""The pages. Each function gets the parameters of its path and returns the variables of its template.
+"""The pages. Each is a function and a template with the same name.
 
+The function gets the parameters of the path and returns the variables of the template.
 Live updates compare these variables, so they must not contain the current time.
 """
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
-from switchboard.board import overview
+from switchboard.board.queue_pages import overview, problems, queue, queues, top_problems
 from switchboard.board.todo_pages import todo, todo_field, todos
 from switchboard.board.visit import Visit
 from switchboard.errors import ApiError
@@ -16,8 +17,11 @@ from switchboard.operations import Json
 @dataclass(frozen=True)
 class Page:
     path: str
-    template: str
     function: Callable[..., Awaitable[Json]]
+
+    @property
+    def template(self) -> str:
+        return f"{self.function.__name__}.html"
 
     async def load(self, visit: Visit) -> Json:
         """Every template also gets the operator's endpoints, their slugs by id, and the number of problems."""
@@ -25,12 +29,12 @@ class Page:
         slugs = {endpoint["id"]: endpoint["slug"] for endpoint in common["endpoints"]}
         data = await self.function(visit, **visit.request.path_params)
         if "problem_count" not in data:
-            common["problem_count"] = (await overview.top_problems(visit, max_age=10))["total"]
+            common["problem_count"] = (await top_problems(visit, max_age=10))["total"]
         return common | {"slugs": slugs} | data
 
 
 async def endpoints(_: Visit) -> Json:
-    return {}
+    return {}  # Page.load reads the endpoints
 
 
 async def endpoint(visit: Visit, slug: str) -> Json:
@@ -113,25 +117,25 @@ async def sessions(visit: Visit) -> Json:
 
 
 PAGES = [
-    Page("/", "overview.html", overview.overview),
-    Page("/problems", "problems.html", overview.problems),
-    Page("/queues", "queues.html", overview.queues),
-    Page("/queues/{slug}/{name}", "queue.html", overview.queue),
-    Page("/todos", "todos.html", todos),
-    Page("/todos/{id}", "todo.html", todo),
-    Page("/todos/{id}/{field}", "todo_field.html", todo_field),
-    Page("/endpoints", "endpoints.html", endpoints),
-    Page("/endpoints/{slug}", "endpoint.html", endpoint),
-    Page("/endpoints/{slug}/settings", "endpoint_settings.html", endpoint_settings),
-    Page("/webhooks", "webhooks.html", webhooks),
-    Page("/webhooks/{id}", "webhook.html", webhook),
-    Page("/deliveries", "deliveries.html", deliveries),
-    Page("/deliveries/refused", "refused_deliveries.html", refused_deliveries),
-    Page("/deliveries/quarantine", "quarantine.html", quarantine),
-    Page("/deliveries/{id}", "delivery.html", delivery),
-    Page("/hooks", "hooks.html", hooks),
-    Page("/hooks/{id}", "hook.html", hook),
-    Page("/audit", "audit.html", audit),
-    Page("/health", "health.html", health),
-    Page("/sessions", "sessions.html", sessions),
+    Page("/", overview),
+    Page("/problems", problems),
+    Page("/queues", queues),
+    Page("/queues/{slug}/{name}", queue),
+    Page("/todos", todos),
+    Page("/todos/{id}", todo),
+    Page("/todos/{id}/{field}", todo_field),
+    Page("/endpoints", endpoints),
+    Page("/endpoints/{slug}", endpoint),
+    Page("/endpoints/{slug}/settings", endpoint_settings),
+    Page("/webhooks", webhooks),
+    Page("/webhooks/{id}", webhook),
+    Page("/deliveries", deliveries),
+    Page("/deliveries/refused", refused_deliveries),
+    Page("/deliveries/quarantine", quarantine),
+    Page("/deliveries/{id}", delivery),
+    Page("/hooks", hooks),
+    Page("/hooks/{id}", hook),
+    Page("/audit", audit),
+    Page("/health", health),
+    Page("/sessions", sessions),
 ]
