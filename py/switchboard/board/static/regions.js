@@ -36,10 +36,11 @@ function isInUse(region) {
   return region.querySelector(IN_USE) || (!selection.isCollapsed && selection.containsNode(region, true));
 }
 
-// Updates the rows where they are, and marks those that have left the list. Returns whether that was all.
+// Updates the rows where they are, and marks those that have left the list.
+// Returns true if the region is now up to date.
 function updateRows(region, fresh) {
-  const [rows, freshRows] = [rowsOf(region), rowsOf(fresh)];
-  for (const [key, row] of rows) {
+  const freshRows = rowsOf(fresh);
+  for (const [key, row] of rowsOf(region)) {
     const freshRow = freshRows.get(key);
     row.classList.toggle("outdated", !freshRow);
     if (freshRow && freshRow.innerHTML !== row.innerHTML) replaceUnlessRowsMove(row, freshRow);
@@ -59,7 +60,9 @@ function updateButton() {
 
 // Only the browser's layout knows what will move. So make the change, and undo it before it is painted.
 function replaceUnlessRowsMove(element, fresh) {
-  const [before, children, focused] = [rowsInUse(), [...element.childNodes], document.activeElement];
+  const before = rowsInUse();
+  const children = [...element.childNodes];
+  const focused = document.activeElement;
   replace(element, fresh);
   if (rowsInUse().every((row, index) => !before[index] || row === before[index])) return true;
   element.replaceChildren(...children);
@@ -67,16 +70,20 @@ function replaceUnlessRowsMove(element, fresh) {
   return false;
 }
 
+// Two strings to compare: the key and position of the row under the pointer, and the key of the focused row.
 function rowsInUse() {
   const pointed = pointer && document.elementFromPoint(pointer.clientX, pointer.clientY)?.closest(ROW);
   const focused = document.activeElement.closest(ROW);
-  return [pointed && `${keyOf(pointed)} ${Math.round(pointed.getBoundingClientRect().top)}`, focused && keyOf(focused)];
+  return [
+    pointed && `${rowKey(pointed)} ${Math.round(pointed.getBoundingClientRect().top)}`,
+    focused && rowKey(focused),
+  ];
 }
 
 // Keeps the focus, the selected rows, and the state of each <details> that has an id.
 function replace(element, fresh) {
   const copy = fresh.cloneNode(true);
-  const focused = element.contains(document.activeElement) && identify(document.activeElement);
+  const focused = element.contains(document.activeElement) && focusKey(document.activeElement);
   const selected = [...element.querySelectorAll(SELECTED)].map((box) => box.value);
   for (const box of copy.querySelectorAll("[name=ids]")) box.checked = selected.includes(box.value);
   for (const details of copy.querySelectorAll("details[id]")) {
@@ -84,20 +91,20 @@ function replace(element, fresh) {
   }
   element.replaceChildren(...copy.childNodes);
   if (!focused) return;
-  const successor = [...element.querySelectorAll(FOCUSABLE)].find((candidate) => identify(candidate) === focused);
+  const successor = [...element.querySelectorAll(FOCUSABLE)].find((candidate) => focusKey(candidate) === focused);
   successor?.focus({ preventScroll: true });
 }
 
 function rowsOf(region) {
-  return new Map([...region.querySelectorAll(ROW)].map((row) => [keyOf(row), row]));
+  return new Map([...region.querySelectorAll(ROW)].map((row) => [rowKey(row), row]));
 }
 
-function keyOf(row) {
+function rowKey(row) {
   return row.id || row.querySelector("a")?.getAttribute("href") || row.firstElementChild?.textContent;
 }
 
-function identify(element) {
-  return `${keyOf(element.closest(`[id], ${ROW}`))} ${element.getAttribute("href") ?? element.textContent}`;
+function focusKey(element) {
+  return `${rowKey(element.closest(`[id], ${ROW}`))} ${element.getAttribute("href") ?? element.textContent}`;
 }
 
 button.addEventListener("click", () => {
