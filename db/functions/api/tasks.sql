@@ -54,7 +54,7 @@ comment on function switchboard.call_task is
 tasks/cancel ends the wait or releases the todo, and tasks/update changes nothing. Errors: unauthenticated, not_found.';
 
 
--- Each poll is checked against the current grant. If the claim is now forbidden, that error is the task's answer.
+-- Each poll checks the permissions again. If the claim is now forbidden, that error is the task's answer.
 create or replace function switchboard_private.poll_task(p_task tasks, p_credential text) returns tasks
 language plpgsql
 as $$
@@ -82,7 +82,8 @@ as $$
 $$;
 
 
--- A client that cancels a task discards its answer. But a renewed lease shows that an agent is working on the todo.
+-- Releases the todo of a cancelled task, because the client will not read the answer. If the lease has been renewed,
+-- an agent did get the todo, so it stays claimed.
 create or replace function switchboard_private.release_unused_claim(p_endpoint endpoints, p_todo jsonb) returns void
 language plpgsql
 as $$
@@ -101,24 +102,25 @@ begin
 end $$;
 
 
--- At the limit, ends a task that has not been polled for a minute. Returns false if there is none.
+-- An endpoint can have 100 waiting tasks. At that limit, this ends one that has not been polled for a minute.
+-- Returns whether another task can be opened.
 create or replace function switchboard_private.make_room_for_task(p_endpoint_id uuid, p_now timestamptz) returns boolean
 language plpgsql
 as $$
 declare
-    v_forgotten tasks;
+    v_abandoned tasks;
 begin
     perform lock_endpoint(p_endpoint_id);
     if (select count(*) from tasks t where t.endpoint_id = p_endpoint_id and t.status = 'working') < 100 then
         return true;
     end if;
-    select * into v_forgotten from tasks t
+    select * into v_abandoned from tasks t
     where t.endpoint_id = p_endpoint_id and t.status = 'working' and t.polled_at < p_now - interval '1 minute'
     order by t.polled_at limit 1 for update skip locked;
     if not found then
         return false;
     end if;
-    perform end_task(v_forgotten, 'completed', '{"empty": true}');
+    perform end_task(v_abandoned, 'completed', '{"empty": true}');
     return true;
 end $$;
 

@@ -1,4 +1,4 @@
--- One action on many todos. Each todo goes through the operation for a single one, with its checks and audit entry.
+-- One action on many todos. It runs the ordinary operation on each todo, so the checks and auditing are the same.
 -- A call stops after two seconds, because the todos that it has changed stay locked until it ends.
 
 create or replace function switchboard_private.op_change_todos(p_request request) returns jsonb
