@@ -1,4 +1,4 @@
-"""What an operator does from the overview, in Chromium. Each test names the clicks that it may take."""
+"""What an operator does from the overview, in Chromium. The name of each test says how many clicks it takes."""
 
 import re
 
@@ -16,14 +16,14 @@ def claim(admin, agent, title="Review"):
     return agent.call("claim", id=admin.create_todo(title))["todo"]
 
 
-def date_back(admin, column, interval):
+def backdate(admin, column, interval):
     admin.connection.execute(f"update switchboard_private.todos set {column} = now() - %s::interval", [interval])
 
 
-def test_what_is_stuck_and_why_takes_no_click(page, admin):
+def test_a_stalled_queue_is_explained_without_a_click(page, admin):
     expect(page.get_by_text("Nothing needs your attention.")).to_be_visible()
     admin.create_todo()
-    date_back(admin, "pending_since", "20 minutes")
+    backdate(admin, "pending_since", "20 minutes")
     expect(page.locator("#problems")).to_contain_text("nobody claims them agent / work for 20 min Start a worker")
     expect(page).to_have_title("(1) Overview · Switchboard")
     page.goto("/endpoints")
@@ -41,9 +41,9 @@ def test_retrying_all_dead_letters_takes_two_clicks(open_page, admin, agent):
     assert admin.states() == ["pending"] * 3
 
 
-def test_who_works_on_what_takes_no_click_and_extending_or_releasing_one(open_page, admin, agent):
+def test_a_claim_is_shown_and_takes_one_click_to_extend_or_release(open_page, admin, agent):
     claim(admin, agent)
-    date_back(admin, "claimed_at", "12 minutes")
+    backdate(admin, "claimed_at", "12 minutes")
     claims = open_page().locator("#claims")
     expect(claims.get_by_role("cell")).to_contain_text(["Review", "agent", "12 min", "in 5 min"])
     claims.get_by_role("button", name="Extend").click()

@@ -39,30 +39,6 @@ def test_all_pages_are_linked_escaped_and_private(visitor, admin, agent, base_ur
     assert {(answer.status_code, answer.text) for answer in answers} == {(404, answers[0].text)}
 
 
-def test_todos_are_filtered_searched_and_paged(visitor, admin, agent):
-    agent.call("claim", id=admin.create_todo("Fix the login"))
-    admin.column("select switchboard.create_todo('agent', 'work', 'Other') from generate_series(1, 50)")
-    older = parse(visitor.get("/todos")).find("a", string="Older")["href"]
-    for path in "/todos?state=claimed&queue=", "/todos?search=login", older:
-        assert [link.text for link in parse(visitor.get(path)).select("td a")] == ["Fix the login"]
-
-
-def test_the_actions_of_a_todo(visitor, admin, agent):
-    path = f"/todos/{admin.create_todo()}"
-    agent.call("claim_next")
-    assert "in 60 min" in visitor.press(path, "Extend lease").text
-    for label, state in ("Release", "pending"), ("Claim", "claimed"), ("Fail", "failed"), ("Retry", "pending"):
-        visitor.press(path, label)
-        assert admin.states() == [state]
-    assert "dead letter" in visitor.confirm(path, "Discard").text
-    visitor.confirm("/queues/agent/work", "Retry dead letters")
-    visitor.press(path, "Claim")
-    refused = visitor.press(path, "Complete", result="{broken")
-    assert parse(refused).select_one("details[open] textarea").text == "{broken"
-    assert "The todo is done." in visitor.press(refused, "Complete", result='{"ok": true}').text
-    assert admin.column("select result from switchboard.todos") == [{"ok": True}]
-
-
 def test_the_budget_editor_keeps_refused_input(visitor, admin, agent):
     path = "/queues/agent/work"
     typed = {"policy.max_claims_per_window": "1", "policy.window.period": "day", "policy.window.tz": "Nowhere"}

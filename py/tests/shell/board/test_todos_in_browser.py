@@ -3,7 +3,8 @@
 import pytest
 from playwright.sync_api import expect
 
-from shell.board.support import run
+from shell.board.support import OPERATOR, run
+from shell.support import lease
 
 pytestmark = pytest.mark.slow
 
@@ -12,7 +13,7 @@ def add_todos(admin, count):
     admin.column("select switchboard.create_todo('agent', 'work', 'Other') from generate_series(1, %s)", count)
 
 
-def test_task_find_a_todo_by_typing_only(page, admin):
+def test_a_todo_is_found_with_the_keyboard_alone(page, admin):
     id = admin.create_todo("Fix the login")
     add_todos(admin, 3)
     for text in "LOGIN", id[24:32], id[:18]:
@@ -79,3 +80,35 @@ def test_an_update_keeps_json_unfolded(page, admin):
     run(admin, "discard", id=id)
     expect(page.locator("#data")).to_contain_text("discarded")
     expect(page.get_by_text("Treasure")).to_be_visible()
+
+
+def test_a_list_follows_changes_and_keeps_the_focus_until_the_session_ends(page, admin):
+    admin.create_todo("First")
+    page.goto("/todos")
+    page.get_by_role("link", name="First").focus()
+    admin.create_todo("Second")
+    expect(page.get_by_role("link", name="Second")).to_be_visible()
+    expect(page.get_by_role("link", name="First")).to_be_focused()
+    run(admin, "revoke_sessions", human=OPERATOR)
+    expect(page.get_by_role("heading", name="Sign in")).to_be_visible()
+
+
+def test_an_update_keeps_what_was_typed(page, admin, agent):
+    todo = agent.call("claim", id=admin.create_todo())["todo"]
+    page.goto(f"/todos/{todo['id']}")
+    page.get_by_text("Complete…").click()
+    page.get_by_label("Result").fill("Half a sentence")
+    agent.call("complete", **lease(todo))
+    expect(page.locator("#facts")).to_contain_text("done")
+    expect(page.get_by_label("Result")).to_have_value("Half a sentence")
+
+
+def test_a_todo_is_claimed_on_a_phone_without_javascript(open_page, admin):
+    admin.create_todo("Long" * 100)
+    page = open_page(java_script_enabled=False, viewport={"width": 390, "height": 800})
+    for link in "Todos", "Long":
+        page.get_by_role("link", name=link).click()
+        page.wait_for_load_state()
+        assert page.evaluate("document.documentElement.scrollWidth") == 390
+    page.get_by_role("button", name="Claim").click()
+    expect(page.get_by_role("status")).to_have_text("You have claimed the todo.")
