@@ -22,6 +22,9 @@ def test_the_actions_of_a_todo(visitor, admin, agent):
         visitor.press(path, label)
         assert admin.states() == [state]
     assert "dead letter" in visitor.confirm(path, "Discard").text
+    visitor.press(path, "Retry")
+    visitor.press(path, "Claim")
+    assert "dead letter" in visitor.press(path, "Fail", retry="false").text
     visitor.confirm("/queues/agent/work", "Retry dead letters")
     visitor.press(path, "Claim")
     refused = visitor.press(path, "Complete", result="{broken")
