@@ -71,7 +71,7 @@ class LiveUpdates:
                 if time.monotonic() >= page.load_at:
                     await self._update(page, visit, load, render)
             # Authenticate again when one of the person's sessions has ended, and hourly to keep this one in use.
-            if (state := (page.session_ids, time.time() // 3600)) != checked:
+            if page.event is not sent and (state := (page.session_ids, time.time() // 3600)) != checked:
                 if not await self._operations.authenticate(visit.caller.credential):
                     return
                 checked = state

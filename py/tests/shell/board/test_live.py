@@ -37,6 +37,16 @@ def test_sessions_that_share_a_page_have_their_own_token_and_end_separately(visi
         assert not any("Confidential" in html for html in second_events)
 
 
+def test_a_session_that_ends_before_its_first_event_gets_none(visitor, admin, base_url, threads):
+    with ExitStack() as streams:  # many, so that one of them is the first to read the page again
+        list(threads.map(lambda _: streams.enter_context(visitor.watch("/todos")), range(10)))
+        second = Visitor.from_link(base_url + link_path(admin))
+        with second.stream("GET", "/live/todos") as response:
+            second.press("/sessions", "Sign out")
+            admin.create_todo("Confidential")
+            assert not any("Confidential" in line for line in response.iter_lines())
+
+
 def test_streams_share_reads_hold_no_connection_and_are_limited(admin, start_server, threads, monkeypatch):
     monkeypatch.setattr(live, "MAX_STREAMS_PER_PERSON", 20)
     base_url = start_server(pool_size=2)
