@@ -104,8 +104,8 @@ where e.sees_all or s.queue = any (e.queues);
 
 comment on view switchboard.statistics is
 'What happened in each queue and minute of the last 35 days, up to a minute late. refused counts calls of claim_next
-that got nothing because of a budget. The seconds are sums over all claims and ended attempts. pending is the number of
-pending todos at the last count in that minute.';
+that got nothing because of a budget. seconds_waited is a sum over all claims, seconds_worked over the completed, failed
+and expired attempts. pending is the number of pending todos at the last count in that minute.';
 
 
 create or replace view switchboard.totals with (security_barrier) as

@@ -116,7 +116,7 @@ as $$
                coalesce(sum(amount) filter (where counter = 'expired'), 0),
                coalesce(sum(amount) filter (where counter like 'refused:%'), 0),
                coalesce(sum(seconds) filter (where counter = 'claimed'), 0),
-               coalesce(sum(seconds) filter (where counter <> 'claimed'), 0)
+               coalesce(sum(seconds) filter (where counter in ('completed', 'failed', 'expired')), 0)
         from sums, unnest(statistics_spans()) span group by endpoint_id, span, start, queue
         on conflict (endpoint_id, span, minute, queue) do update
         set created = s.created + excluded.created, claimed = s.claimed + excluded.claimed,

@@ -13,7 +13,7 @@ begin
         $$ advance_clock('10 seconds') $$,
         $$ claim_next($1, 'w', null, 100, 6) $$,                        -- 6 have waited for 10 seconds
         $$ advance_clock('1 minute') $$,
-        $$ complete($1, id_of('a'), 'w') $$,                            -- 5 attempts end after 60 seconds
+        $$ complete($1, id_of('a'), 'w') $$,                            -- 4 complete or fail after 60 seconds
         $$ complete_batch($1, 'w', array[id_of('a'), id_of('b'), id_of('c')]) $$,
         $$ fail($1, id_of('d'), 'w'), release($1, id_of('e'), 'w') $$,
         $$ advance_clock('1 minute'), reap_expired() $$,                -- f ends after 120 seconds
@@ -35,7 +35,7 @@ select expect('each minute of ' || slug, format($$
     select to_char(minute, 'MI'), created, claimed, completed, failed, expired, refused, round(seconds_waited),
            round(seconds_worked) from statistics
     where endpoint = %L and created + claimed + completed > 0 order by minute $$, slug),
-    '00, 6, 6, 0, 0, 0, 0, 60, 0; 01, 0, 0, 3, 1, 0, 0, 0, 300; 02, 0, 2, 1, 0, 1, 1, 60, 120')
+    '00, 6, 6, 0, 0, 0, 0, 60, 0; 01, 0, 0, 3, 1, 0, 0, 0, 240; 02, 0, 2, 1, 0, 1, 1, 60, 120')
 from unnest('{agent,other}'::text[]) slug;
 
 select advance_clock('36 days'), prune(), aggregate_statistics();
