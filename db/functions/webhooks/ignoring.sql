@@ -37,6 +37,8 @@ declare
 begin
     if cardinality(v_rules) > 20 or '' = any (v_rules) then
         perform raise_invalid(p_name, 'must have at most 20 entries and no empty one; pass "none" to clear it');
+    elsif exists (select from unnest(v_rules) rule where rule ~ E'^\\s|\\s$|[\r\n]') then
+        perform raise_invalid(p_name, 'must have no entry with a line break, or with a space at its start or end');
     end if;
     return coalesce(array_remove(v_rules, 'none'), p_current);
 end $$;

@@ -36,5 +36,7 @@ select expect_json('an operator sees what happened', api('ada', 'get_webhook', p
     '{"ignored": 1, "last_ignored_rule": "actor bot"}');
 select is(api('ada', 'update_webhook', '{"ignore_actors": ["none"]}', :'webhook') #> '{webhook,ignore_actors}', '[]',
     '"none" clears a list');
+select expect_error('the board would save a rule with a line break as two rules',
+    api('ada', 'update_webhook', '{"ignore_fields": ["a=b\nc"]}', :'webhook'), 'invalid_argument: ignore_fields');
 select expect_error('an empty path would match every body',
     api('ada', 'update_webhook', '{"ignore_fields": [""]}', :'webhook'), 'invalid_argument: ignore_fields');
