@@ -72,3 +72,14 @@ def test_a_notify_hook_is_created_tested_rotated_and_deleted(visitor):
     assert first != second
     assert "No notify hooks." in visitor.confirm(path, "Delete").text
     assert visitor.get(path).status_code == 404
+
+
+def test_webhooks_are_listed_in_pages(visitor, admin):
+    run(admin, "update_endpoint", endpoint="agent", max_webhooks=50)
+    run(admin, "vend_endpoint", human=OPERATOR, slug="second", queues=["work"])
+    for slug in ["agent"] * 50 + ["second"]:
+        run(admin, "create_webhook", endpoint=slug, queue="work", source_type="github")
+    first = visitor.get("/webhooks")
+    assert len(rows(first)) == 50
+    [last] = rows(visitor.get(parse(first).find("a", string="Next")["href"]))
+    assert "second" in last
