@@ -71,6 +71,8 @@ begin
     for no key update skip locked;
     if not found or (v_action = 'move' and v_todo.queue = p_request.arguments->>'to_queue') then
         return false;
+    elsif v_action = 'move' and v_todo.queue = 'quarantine' and not p_request.arguments ? 'queue' then
+        return false;  -- a move would give it to agents, so the filter has to ask for the quarantine
     end if;
 
     v_single.id        := p_id;

@@ -22,6 +22,13 @@ from (values ('{"action": "retry", "queue": "reviews"}',                  '{"cha
 select expect('a release overrides the worker', 'select outcome from attempts', 'overridden');
 select expect_json('and is audited', api('ada', 'list_audit'), '{"audit": [{"operation": "release"}]}');
 
+update switchboard_private.todos set queue = 'quarantine' where id = id_of('d');
+select is(api('ada', 'change_todos', '{"action": "move", "to_queue": "inbox", "all_matching": true}'),
+    '{"changed": 3, "skipped": 1, "remaining": 0}', 'moving all todos does not release those in quarantine');
+select is(
+    api('ada', 'change_todos', '{"action": "move", "to_queue": "inbox", "all_matching": true, "queue": "quarantine"}'),
+    '{"changed": 1, "skipped": 0, "remaining": 0}', 'unless the filter asks for them');
+
 -- From here on, each look at the clock takes two seconds.
 create sequence tests.looks;
 grant usage on tests.looks to public;
