@@ -19,6 +19,8 @@ with arguments (name, type, rules, example, description) as (values
     ('channels', 'boolean', '{}', 'true', 'Refuse MCP 2026-07-28, so that Claude Code uses a revision with channels.'),
     ('choices', 'array', '{"items": {"type": "string"}}', '["Yes", "No"]', 'Up to 10 suggested answers.'),
     ('claim_next', 'boolean', '{}', 'true', 'Also claim the next todo, returned as next.'),
+    ('claimed_at', 'string', '{"format": "date-time"}', '2030-01-31T09:00:00Z',
+     'With force: the todo''s claimed_at. Refuse the call if the todo has been claimed again since.'),
     ('dedupe_hours', 'integer', '{"minimum": 0, "maximum": 720}', '24',
      'Ignore a repeated delivery for this many hours, even if its todo has ended. Default 0.'),
     ('delay_seconds', 'integer', '{"minimum": 0, "maximum": 31536000}', '600', 'It cannot be claimed for this long.'),

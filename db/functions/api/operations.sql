@@ -7,7 +7,7 @@
 --          of the operator's if it is left out. todo, webhook, hook, event: the endpoint that owns the argument "id".
 -- route    the HTTP method, and the path below /api/v1.
 --
--- Agents do not get the arguments "endpoint", "force", "search", "sort" and "status".
+-- Agents do not get the arguments "endpoint", "force", "claimed_at", "search", "sort" and "status".
 -- Operators do not have to pass "lease_token".
 -- The server completes two keys of an answer: it fills in "signing_secret", and turns "path" into "url".
 
@@ -23,16 +23,16 @@ with register (name, access, target, route, command, required, optional, descrip
      '{id}', '{lease_ttl_seconds}',
      'Claim one pending todo by id. Returns it with a lease_token.'),
     ('heartbeat', 'default', 'todo', 'POST /todos/{id}/heartbeat', 'todo heartbeat',
-     '{id, lease_token}', '{lease_ttl_seconds, progress, force}',
+     '{id, lease_token}', '{lease_ttl_seconds, progress, force, claimed_at}',
      'Renew your lease if you need more time. Returns the todo with a new lease_expires_at.'),
     ('complete', 'default', 'todo', 'POST /todos/{id}/complete', 'todo complete',
-     '{id, lease_token}', '{result, claim_next, queues, lease_ttl_seconds, force}',
+     '{id, lease_token}', '{result, claim_next, queues, lease_ttl_seconds, force, claimed_at}',
      'Report that your todo is done. Returns it. queues and lease_ttl_seconds apply to claim_next.'),
     ('fail', 'default', 'todo', 'POST /todos/{id}/fail', 'todo fail',
-     '{id, lease_token}', '{result, retry, force}',
+     '{id, lease_token}', '{result, retry, force, claimed_at}',
      'Report that your attempt failed. Returns the todo, with next_retry_at if it will be tried again.'),
     ('release', 'default', 'todo', 'POST /todos/{id}/release', 'todo release',
-     '{id, lease_token}', '{available_at, delay_seconds, reason, force}',
+     '{id, lease_token}', '{available_at, delay_seconds, reason, force, claimed_at}',
      'Give a todo back without failing it, for example with a delay when you are rate limited. Returns it.'),
     ('ask', 'default', 'todo', 'POST /todos/{id}/ask', 'todo ask',
      '{id, lease_token, question}', '{choices}',
@@ -260,7 +260,7 @@ select r.name, r.access, r.target, split_part(r.route, ' ', 1), '/api/v1' || spl
                           'required', array_remove(r.required::text[], 'lease_token')),
        case when r.access in ('default', 'by_name') then
            jsonb_build_object('type', 'object',
-                              'properties', p.for_agents - '{endpoint,force,search,sort,status}'::text[],
+                              'properties', p.for_agents - '{endpoint,force,claimed_at,search,sort,status}'::text[],
                               'required', array_remove(r.required::text[], 'endpoint')) end
 from register r, lateral (
     -- An argument that is missing from argument_schemas gives a null key, which fails the migration.

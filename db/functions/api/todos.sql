@@ -146,14 +146,17 @@ create or replace function switchboard_private.lock_owner_if_forced(p_request re
 language plpgsql
 as $$
 declare
-    v_owner text;
+    v_owner      text;
+    v_claimed_at timestamptz;
 begin
     if p_request.arguments->'force' = 'true' then
-        select t.owner into v_owner from todos t
+        select t.owner, t.claimed_at into v_owner, v_claimed_at from todos t
         where t.endpoint_id = (p_request.endpoint).id and t.id = p_request.id and t.status = 'claimed'
         for no key update;
         if not found then
             perform raise_error('conflict', 'only a claimed todo can be overridden');
+        elsif v_claimed_at <> (p_request.arguments->>'claimed_at')::timestamptz then
+            perform raise_error('conflict', 'the todo has been claimed again; check the new claim first');
         end if;
         perform write_audit(p_request, p_request.id::text, jsonb_build_object('owner', v_owner));
     end if;

@@ -13,8 +13,9 @@ def bulk_action(form: QueryParams) -> Action:
     verb = form.get("action", "").capitalize()
     selected = len(form.getlist("ids"))
     if "all_matching" in form:
-        warning = "This applies to every todo that matches now and allows the action, including those on other pages."
-        return Action(f"{verb} all matching todos", warning=warning)
+        warning = "This applies to every todo that matches when you confirm, even new ones and those on other pages."
+        target = f" to {form['to_queue']}" if verb == "Move" and form.get("to_queue") else ""
+        return Action(f"{verb} all matching todos{target}", warning=warning)
     warning = "Discarded todos become dead letters." if verb == "Discard" and selected else ""
     return Action(f"{verb} {selected} selected", warning=warning)
 

@@ -98,3 +98,16 @@ def test_a_hidden_tab_shows_new_problems_in_its_title(page, admin):
     admin.column("select switchboard.pause_queue('agent', 'work')")
     page.clock.fast_forward("01:00")
     expect(page).to_have_title(re.compile(r"^\(1\)"))
+
+
+def test_a_question_under_the_pointer_is_not_replaced_by_the_next_one(open_page, admin, agent):
+    todo = claim(admin, agent)
+    agent.call("ask", **lease(todo), question="Merge it?", choices=["Yes"])
+    page = open_page()
+    page.get_by_role("button", name="Yes").hover()
+    with admin.connection.transaction():
+        run(admin, "answer", id=todo["id"], answer="No")
+        run(admin, "claim", id=todo["id"])
+        run(admin, "ask", id=todo["id"], question="Delete it?", choices=["Yes"])
+    expect(page.get_by_role("button", name="1 new")).to_be_visible()
+    expect(page.locator("#problems")).to_contain_text("Merge it?")

@@ -2,7 +2,7 @@
 
 import json
 
-from shell.board.support import parse, run
+from shell.board.support import form_values, parse, rows, run
 from shell.support import lease
 
 
@@ -85,3 +85,33 @@ def test_a_list_of_long_titles_and_errors_stays_small(visitor, admin):
         run(admin, "claim", id=id)
         run(admin, "fail", id=id, result="&" * 5000)
     assert len(visitor.get("/todos").content) < 65_000
+
+
+def test_a_button_does_not_act_on_a_later_claim(visitor, admin):
+    id = admin.create_todo()
+    admin.column("select switchboard.claim_next('agent', 'worker')")
+    admin.connection.execute("update switchboard_private.todos set claimed_at = now() - interval '2 hours'")
+    problems, overview, todo = map(visitor.get, ["/problems", "/", f"/todos/{id}"])
+    assert visitor.press(problems, "Release").status_code == 200
+    admin.column("select switchboard.claim_next('agent', 'worker')")
+    for page, label in (problems, "Release"), (overview, "Extend to 1 h"), (todo, "Complete"), (todo, "Fail"):
+        assert "claimed again" in visitor.press(page, label).text
+    assert admin.states() == ["claimed"]
+
+
+def test_a_bulk_action_uses_the_filters_of_the_list_and_names_its_target(visitor, admin):
+    admin.create_todo()
+    page = visitor.get("/todos?queue=%20")
+    form = form_values(parse(page).select_one(".todo-list")) | {"all_matching": "true"}
+    confirmation = visitor.post(page.url, data=form | {"action": "move", "to_queue": "later"})
+    changed = visitor.post(page.url, data=form | {"action": "discard", "_confirmed": "true"})
+    assert f"{len(rows(page))} changed" in changed.text
+    assert parse(confirmation).h1.text == "Move all matching todos to later?"
+
+
+def test_a_question_in_a_removed_queue_has_no_broken_link(visitor, admin):
+    id = admin.create_todo()
+    run(admin, "claim", id=id)
+    run(admin, "ask", id=id, question="Merge it?")
+    run(admin, "update_endpoint", endpoint="agent", queues=["other"])
+    assert {visitor.get(link["href"]).status_code for link in parse(visitor.get("/")).select("#problems a")} == {200}
