@@ -65,7 +65,7 @@ with register (name, access, target, route, command, required, optional, descrip
      'Move a pending or failed todo to another queue of its endpoint.'),
     ('discard', 'operator', 'todo', 'POST /todos/{id}/discard', 'todo discard',
      '{id}', '{}',
-     'Turn a live todo that is not claimed into a dead letter.'),
+     'Give up on a pending or failed todo. It is kept as a dead letter that needs no attention.'),
     ('change_todos', 'operator', 'endpoints', 'POST /todos/change', 'todo change',
      '{action}', '{ids, all_matching, to_queue, endpoint, queue, state, status, search, before}',
      'Retry, release, discard or move many todos. Stops after two seconds; to continue, pass next_before as before.'),

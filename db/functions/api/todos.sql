@@ -184,10 +184,10 @@ declare
 begin
     select t.ctid into v_row from todos t
     where t.endpoint_id = (p_request.endpoint).id and t.id = p_request.id
-      and t.status in ('pending', 'scheduled', 'blocked', 'retrying')
+      and t.status not in ('claimed', 'done') and not (t.status = 'dead_letter' and is_discarded(t.result))
     for no key update;
     if not found then
-        perform raise_error('conflict', 'only a live todo that is not claimed can be discarded');
+        perform raise_error('conflict', 'the todo is claimed, done or already discarded');
     end if;
     perform make_dead_letters(array[v_row], 'discarded'), write_audit(p_request, p_request.id::text);
     return todo_answer(read_todo((p_request.endpoint).id, null, p_request.id));

@@ -51,8 +51,7 @@ begin
         'queue', t.queue, 'id', t.id, 'detail', t.title)
     from first_due_todos(p_endpoint.id, 'claimed') t where t.claimed_at < p_now - least('1 hour', 0.8 * v_longest);
 
-    -- Up to 2,000 dependencies are checked, and 20 of each todo. As other work is done, a todo that cannot continue
-    -- becomes one of the oldest, and its dead letter becomes one of its first dependencies.
+    -- Checks the oldest blocked todos: up to 20 dependencies of each, and 2,000 in all.
     return query
     select jsonb_build_object('kind', 'blocked', 'since', min(d.created_at), 'queue', d.queue, 'count', count(*),
         'summary', count_text(count(*), 'todo is', 'todos are') || ' blocked by a dead letter',
@@ -111,8 +110,8 @@ end $$;
 
 
 -- One problem for each queue, with the three most frequent errors of its newest 100 dead letters. Those that were
--- discarded or that ended over a week ago need no attention. Discarded ones are subtracted from the count; beyond
--- the newest 100 they are not known, so the count is then an upper limit.
+-- discarded or that ended over a week ago need no attention. At most 2,000 are read to get past discarded ones.
+-- The count is an upper limit if some were not read.
 create or replace function switchboard_private.dead_letter_problems(p_endpoint endpoints, p_now timestamptz)
 returns setof jsonb
 language plpgsql
@@ -123,12 +122,13 @@ begin
         select c.queue, c.count as total, d.*
         from current_counts(p_endpoint, 'dead_letter') c, lateral (
             select left(coalesce(result_text(t.result), ''), 120) collate "C" as error, t.finished_at,
-                   is_discarded(t.result) as discarded
-            from todos t  -- for the use of BETWEEN, see read_todos
-            where t.endpoint_id = p_endpoint.id and t.status between 'dead_letter' and 'dead_letter'
-              and t.finished_at is not null and t.queue = c.queue
-            order by t.status desc, t.id desc limit least(c.count, 100)) d
-        where c.queue = any (p_endpoint.queues)
+                   is_discarded(t.result) as discarded,
+                   count(nullif(is_discarded(t.result), true)) over (rows unbounded preceding) as number
+            from (select t.result, t.finished_at from todos t  -- BETWEEN keeps the planner on todos_finished
+                  where t.endpoint_id = p_endpoint.id and t.status between 'dead_letter' and 'dead_letter'
+                    and t.finished_at is not null and t.queue = c.queue
+                  order by t.status desc, t.id desc limit least(c.count, 2000)) t) d
+        where c.queue = any (p_endpoint.queues) and d.number <= 100
     ), counts as (
         select queue, total, count(*) filter (where discarded) as discarded from newest group by queue, total
     ), errors as (
@@ -137,7 +137,7 @@ begin
         from newest where not discarded and finished_at > p_now - interval '7 days' group by queue, error)
     select jsonb_build_object('kind', 'dead_letters', 'since', min(e.since), 'queue', c.queue,
         'count', c.total - c.discarded,
-        'summary', concat(case when c.total > 100 then 'Up to ' end,
+        'summary', concat(case when c.total - c.discarded > 100 then 'Up to ' end,
                           count_text(c.total - c.discarded, 'dead letter', 'dead letters')),
         'detail', 'Not counting ' || count_text(nullif(c.discarded, 0), 'that was', 'that were') || ' discarded.',
         'errors', jsonb_agg(jsonb_build_object('error', e.error, 'count', e.count) order by e.rank))

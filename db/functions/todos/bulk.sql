@@ -32,7 +32,7 @@ as $$
     select array(select s from unnest(requested_statuses(p_request)) s where case p_request.arguments->>'action'
         when 'retry'   then s in ('retrying', 'dead_letter')
         when 'release' then s = 'claimed'
-        when 'discard' then s not in ('claimed', 'done', 'dead_letter')
+        when 'discard' then s not in ('claimed', 'done')
         when 'move'    then s not in ('claimed', 'done') end)
 $$;
 

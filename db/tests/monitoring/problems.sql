@@ -42,3 +42,12 @@ select expect_json('the history remembers it',
     api('ada', 'get_admission_policy', '{"endpoint": "agent", "queue": "inbox"}'), '{"windows": [{"used_up": true}]}');
 select revoke_endpoint('agent');
 select expect('a revoked endpoint has no problems', 'select kind from problems', 'maintenance_late');
+
+select create_endpoint('third', p_human => 'eve'), add_todos('real', 'inbox', 'third');
+select fail('third', id, 'w', '"Broken"', p_retry => false) from claim_next('third', 'w');
+select count(run('discard', jsonb_build_object('id', (create_todo('third', 'inbox', 'x')).id)))
+from generate_series(1, 150);
+select expect_json('discarded todos do not hide an older dead letter', run('list_problems', p_as => 'eve'),
+    '{"problems": [{"summary": "1 dead letter"}]}');
+select run('discard', jsonb_build_object('id', id_of('real')));
+select doesnt_match(run('list_problems', p_as => 'eve')::text, 'dead_letters', 'discarding it ends the problem');

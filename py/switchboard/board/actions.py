@@ -20,7 +20,7 @@ ACTIONS = {
     "release": Action("Release", "The todo was released."),
     "retry": Action("Retry", "The todo is pending again."),
     "answer": Action("Answer", "The answer was saved. The todo is pending again."),
-    "discard": Action("Discard", "The todo was discarded.", "The todo becomes a dead letter."),
+    "discard": Action("Discard", "The todo was discarded.", "It is kept as a dead letter that needs no attention."),
     "create_todo": Action("Create todo", "The todo was created."),
     "move_todo": Action("Move", "The todo was moved."),
     "release_quarantined": Action("Release from quarantine", "The todo was moved to its queue."),

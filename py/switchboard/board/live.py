@@ -46,6 +46,7 @@ class LiveUpdates:
         self._operations = operations
         self._listener = listener
         self._streams: Counter[str] = Counter()
+        self._update_slots = asyncio.Semaphore(2)  # leaves the pool's other connections to requests
         self._pages: WeakValueDictionary[tuple[str, str], SharedPage] = WeakValueDictionary()
 
     async def stream(self, visit: Visit, load: Load, render: Render) -> AsyncIterator[str]:
@@ -69,12 +70,13 @@ class LiveUpdates:
         while not self._listener.shutting_down:
             async with page.lock:
                 if time.monotonic() >= page.load_at:
-                    await self._update(page, visit, load, render)
+                    async with self._update_slots:
+                        await self._update(page, visit, load, render)
             # Authenticate again when one of the person's sessions has ended, and hourly to keep this one in use.
-            if page.event is not sent and (state := (page.session_ids, time.time() // 3600)) != checked:
+            if page.event is not sent and (sessions_and_hour := (page.session_ids, time.time() // 3600)) != checked:
                 if not await self._operations.authenticate(visit.caller.credential):
                     return
-                checked = state
+                checked = sessions_and_hour
             if page.event is not sent:
                 sent = page.event
                 yield sent
@@ -87,5 +89,6 @@ class LiveUpdates:
             page.session_ids = frozenset(session["id"] for session in (await visit.call("list_sessions"))["sessions"])
             html = render(data | {"csrf_token": CSRF_PLACEHOLDER})
             page.data, page.event, page.render_at = data, f"data: {json.dumps(html)}\n\n", started + REFRESH_SECONDS
-        pause = min((time.monotonic() - started) / LOAD_SHARE, 1) * len(self._pages)
-        page.load_at = time.monotonic() + min(max(pause, 1), MAX_PAUSE_SECONDS)
+        share_of_this_page = LOAD_SHARE / len(self._pages)
+        duration = min(time.monotonic() - started, LOAD_SHARE)  # even a slow page pauses at most a second per open page
+        page.load_at = time.monotonic() + min(max(duration / share_of_this_page, 1), MAX_PAUSE_SECONDS)

@@ -16,7 +16,7 @@ async def overview(visit: Visit) -> Json:
 
 
 async def problems(visit: Visit) -> Json:
-    return await visit.call_with_query("list_problems", "endpoint", "queue", limit=20)
+    return await visit.call_with_query("list_problems", "endpoint", "queue", limit=10)
 
 
 async def queues(visit: Visit) -> Json:
