@@ -14,7 +14,7 @@ class Action:
 ACTIONS = {
     # Todos
     "claim": Action("Claim", "You have claimed the todo."),
-    "heartbeat": Action("Extend lease", "The lease was renewed."),
+    "heartbeat": Action("Extend lease", "The lease was extended."),
     "complete": Action("Complete", "The todo is done."),
     "fail": Action("Fail", "The attempt was marked as failed."),
     "release": Action("Release", "The todo was released."),

@@ -16,7 +16,7 @@ def bulk_action(form: QueryParams) -> Action:
         warning = "This applies to every todo that matches when you confirm, even new ones and those on other pages."
         target = f" to {form['to_queue']}" if verb == "Move" and form.get("to_queue") else ""
         return Action(f"{verb} all matching todos{target}", warning=warning)
-    warning = "Discarded todos become dead letters." if verb == "Discard" and selected else ""
+    warning = "Discarded todos become dead letters. You can retry them later." if verb == "Discard" and selected else ""
     return Action(f"{verb} {selected} selected", warning=warning)
 
 

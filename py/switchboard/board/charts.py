@@ -30,7 +30,7 @@ def charts(intervals: list[Json]) -> list[Chart]:
     most = max(count or 0 for count in pending)
     return [
         Chart("Throughput", f"{sum(done):,}", f"done, {sum(failed):,} failed", f"{top:,}", paths),
-        Chart("Pending", f"{most:,}", "at most", f"{round_up(most):,}", {"line": line(pending, round_up(most))}),
+        Chart("Pending", f"{most:,}", "at the peak", f"{round_up(most):,}", {"line": line(pending, round_up(most))}),
         average_chart("Time waited", column["seconds_waited"], column["claimed"]),
         average_chart("Time worked", column["seconds_worked"], ended),
     ]

@@ -14,11 +14,19 @@ function moveFocus(step) {
 }
 
 document.addEventListener("keydown", (event) => {
+  if (localStorage.getItem("shortcuts") === "off") return;
   const shortcut = SHORTCUTS[event.key];
   if (!shortcut || event.ctrlKey || event.metaKey || event.altKey || event.target.matches(TEXT_FIELD)) return;
   event.preventDefault();
   shortcut();
 });
+
+const useShortcuts = document.getElementById("use-shortcuts");
+if (useShortcuts) {
+  useShortcuts.closest("section").hidden = false;
+  useShortcuts.checked = localStorage.getItem("shortcuts") !== "off";
+  useShortcuts.addEventListener("change", () => localStorage.setItem("shortcuts", useShortcuts.checked ? "on" : "off"));
+}
 
 const selectPage = document.getElementById("select-page");
 if (selectPage) {

@@ -65,6 +65,14 @@ def test_pausing_a_queue_takes_one_click(page):
     expect(page.locator("#problems")).to_contain_text("The queue is paused")
 
 
+def test_the_page_of_a_queue_has_one_button_to_pause_or_resume(page):
+    page.goto("/queues/agent/work")
+    expect(page.get_by_role("button", name="Pause", exact=True)).to_have_count(0)
+    page.get_by_text("Pause…").click()
+    page.get_by_role("button", name="Pause", exact=True).click()
+    expect(page.get_by_role("button", name="Resume")).to_have_count(1)
+
+
 def test_the_throughput_of_the_last_day_takes_one_click(open_page, admin):
     admin.connection.execute("""
         insert into switchboard_private.activity (endpoint_id, happened_at, amount, queue, counter)

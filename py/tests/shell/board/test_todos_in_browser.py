@@ -24,6 +24,15 @@ def test_a_todo_is_found_with_the_keyboard_alone(page, admin):
     expect(page.get_by_role("heading", name="Fix the login")).to_be_visible()
 
 
+def test_shortcuts_can_be_switched_off_and_on(page):
+    page.goto("/sessions")
+    for enabled in False, True:
+        page.get_by_label("Use shortcuts").set_checked(enabled)
+        page.reload()
+        page.keyboard.press("/")
+        expect(page.locator("#search:focus")).to_have_count(int(enabled))
+
+
 def test_bulk_actions_without_javascript(open_page, admin):
     add_todos(admin, 55)
     page = open_page(java_script_enabled=False)
