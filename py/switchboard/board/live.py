@@ -46,7 +46,7 @@ class LiveUpdates:
         self._operations = operations
         self._listener = listener
         self._streams: Counter[str] = Counter()
-        self._update_slots = asyncio.Semaphore(2)  # leaves the pool's other connections to requests
+        self._next_turn_at = 0.0
         self._pages: WeakValueDictionary[tuple[str, str], SharedPage] = WeakValueDictionary()
 
     async def stream(self, visit: Visit, load: Load, render: Render) -> AsyncIterator[str]:
@@ -70,8 +70,7 @@ class LiveUpdates:
         while not self._listener.shutting_down:
             async with page.lock:
                 if time.monotonic() >= page.load_at:
-                    async with self._update_slots:
-                        await self._update(page, visit, load, render)
+                    await self._update(page, visit, load, render)
             # Authenticate again when one of the person's sessions has ended, and hourly to keep this one in use.
             if page.event is not sent and (sessions_and_hour := (page.session_ids, time.time() // 3600)) != checked:
                 if not await self._operations.authenticate(visit.caller.credential):
@@ -89,6 +88,10 @@ class LiveUpdates:
             page.session_ids = frozenset(session["id"] for session in (await visit.call("list_sessions"))["sessions"])
             html = render(data | {"csrf_token": CSRF_PLACEHOLDER})
             page.data, page.event, page.render_at = data, f"data: {json.dumps(html)}\n\n", started + REFRESH_SECONDS
-        share_of_this_page = LOAD_SHARE / len(self._pages)
-        duration = min(time.monotonic() - started, LOAD_SHARE)  # even a slow page pauses at most a second per open page
-        page.load_at = time.monotonic() + min(max(duration / share_of_this_page, 1), MAX_PAUSE_SECONDS)
+        page.load_at = self._reserve_turn(time.monotonic() - started)
+
+    def _reserve_turn(self, duration: float) -> float:
+        """Return the time of a page's next update. Pages take turns, so that updates do not come in bursts."""
+        turn_at = max(time.monotonic() + 1, self._next_turn_at)
+        self._next_turn_at = turn_at + min(duration / LOAD_SHARE, MAX_PAUSE_SECONDS / len(self._pages), 1)
+        return turn_at
