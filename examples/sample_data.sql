@@ -67,6 +67,7 @@ begin
     -- A notify hook that fails. Its secret is not valid, so it is never called.
     perform run('create_notify_hook', '{"endpoint": "agent", "url": "https://ci.example.org/start-agent"}', 'x', 'me');
     update notify_hooks set failing_since = now() - interval '50 minutes', disabled_until = now() + '1 day',
+                            last_success_at = now() - interval '51 minutes',
                             last_error = 'The receiver responded with 5xx instead of 2xx. Check its log.';
     insert into outbox (endpoint_id, id, hook_id, queue, reason, tries, last_tried_at, outcome, error)
     select endpoint_id, new_id(at), id, 'github', 'created', case when at < failing_since then 1 else 3 end, at,

@@ -154,8 +154,8 @@ declare
     v_hour_ago uuid := new_id(p_now - interval '1 hour');
 begin
     return query
-    select jsonb_build_object('kind', 'hook_failing', 'summary', 'A notify hook is failing',
-                              'since', h.failing_since, 'id', h.id, 'detail', h.last_error)
+    select jsonb_build_object('kind', 'hook_failing', 'summary', 'A notify hook is failing', 'since', h.failing_since,
+        'id', h.id, 'detail', substring(h.url from '//([^/?]+)') || ': ' || h.last_error)
     from notify_hooks h where h.endpoint_id = p_endpoint.id and h.failing_since is not null;
 
     return query

@@ -76,9 +76,9 @@ create or replace function switchboard_private.oldest_pending_todo(p_endpoint en
 returns table (id uuid, waiting_since timestamptz)
 language sql stable
 as $$
-    select first.id, first.waiting_since from unnest(array[''] || p_endpoint.assignees) a,
+    select first.id, first.pending_since from unnest(array[''] || p_endpoint.assignees) a,
     lateral (select * from pending_todos(p_endpoint.id, p_queue, a) limit 1) first
-    order by first.waiting_since limit 1
+    order by first.pending_since limit 1
 $$;
 
 

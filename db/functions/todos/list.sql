@@ -171,10 +171,10 @@ begin
     if p_todo.state = 'failed' or p_todo.blocked_on = 'answer' then
         v_reason := result_text(p_todo.result);
     elsif p_todo.blocked_on = 'todos' then
-        select format('Waits for %s of %s todos', cardinality(t.blocked_by), cardinality(t.after))
+        select 'Waits for ' || count_text(cardinality(t.blocked_by), 'todo', 'todos')
                || case when exists (select from blocking_todos(t.blocked_by[:50]) b
                                     where b.status in ('dead_letter', 'deleted'))
-                       then ', including a dead letter' else '' end
+                       then '; blocked by a dead letter' else '' end
         into v_reason from todos t where t.id = p_todo.id;
     elsif p_todo.state = 'pending' then
         select case a.outcome when 'asked' then 'Answered: ' || (a.result->>'answer')

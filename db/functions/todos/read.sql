@@ -97,12 +97,12 @@ $$;
 create or replace function switchboard_private.pending_todos(
     p_endpoint_id uuid, p_queue text, p_assignee text, p_from timestamptz default '-infinity')
 returns table (row_id tid, id uuid, created_at timestamptz, queued_at timestamptz, claims integer, trust_mode text,
-               waiting_since timestamptz, locked_by xid)
+               waiting_since timestamptz, locked_by xid, pending_since timestamptz)
 language sql stable
 as $$
     select t.ctid, t.id, t.created_at, t.queued_at, t.claims, t.trust_mode,
            case when t.claims = 0 then t.pending_since else t.created_at end,  -- without the time before its start
-           t.xmax
+           t.xmax, t.pending_since
     from todos t
     where t.endpoint_id = p_endpoint_id and t.assignee = p_assignee and t.queue = p_queue and t.status = 'pending'
       and t.queued_at >= p_from

@@ -26,23 +26,30 @@ begin
 
     v_from := search_start(p_endpoint_ids, p_statuses);
     return array(
-        select t.id from todos t
-        where t.endpoint_id = any (p_endpoint_ids) and t.status = any (p_statuses) and is_in_queues(t.queue, p_queues)
-          and ((t.status = 'pending' and 'pending' = any (p_statuses)) or t.due_at is not null
-               or (t.finished_at is not null and t.id > v_from))
+        select t.id from (  -- each branch matches one partial index
+            select * from todos where status = 'pending' and 'pending' = any (p_statuses)
+            union all
+            select * from todos where status = any (p_statuses) and due_at is not null
+            union all
+            select * from todos where status = any (p_statuses) and finished_at is not null and id > v_from) t
+        where t.endpoint_id = any (p_endpoint_ids) and (p_queues is null or is_in_queues(t.queue, p_queues))
           and (t.idempotency_key = p_search or strpos(t.id::text, v_id_part) > 0
                -- "C" is faster, but knows only the letters A to Z.
-               or case when v_is_ascii then lower(searched_text(t) collate "C") like all (v_patterns)
-                       else lower(searched_text(t) collate "default") like all (v_patterns) end));
+               or case when v_is_ascii
+                  then lower(searched_text(t.status, t.title, t.result, t.owner) collate "C") like all (v_patterns)
+                  else lower(searched_text(t.status, t.title, t.result, t.owner) collate "default")
+                       like all (v_patterns) end));
 end $$;
 
 
-create or replace function switchboard_private.searched_text(p_todo todos) returns text
+create or replace function switchboard_private.searched_text(
+    p_status todo_status, p_title text, p_result jsonb, p_owner text)
+returns text
 language sql immutable
 as $$
-    select case when p_todo.status in ('retrying', 'dead_letter', 'blocked')
-                then p_todo.title || ' ' || coalesce(result_text(p_todo.result), '') else p_todo.title end
-        || coalesce(' ' || p_todo.owner, '')
+    select case when p_status in ('retrying', 'dead_letter', 'blocked')
+                then p_title || ' ' || coalesce(result_text(p_result), '') else p_title end
+        || coalesce(' ' || p_owner, '')
 $$;
 
 

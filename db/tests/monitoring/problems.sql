@@ -51,3 +51,5 @@ select expect_json('discarded todos do not hide an older dead letter', run('list
     '{"problems": [{"summary": "1 dead letter"}]}');
 select run('discard', jsonb_build_object('id', id_of('real')));
 select doesnt_match(run('list_problems', p_as => 'eve')::text, 'dead_letters', 'discarding it ends the problem');
+select advance_clock('1 hour'), retry('third', id_of('real'));
+select doesnt_match(run('list_problems', p_as => 'eve')::text, '"stalled"', 'a todo that just came back is not late');

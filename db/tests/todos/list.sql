@@ -26,7 +26,7 @@ select is(pg_temp.listed(jsonb_build_object('search', 'ing', 'before', id_of('pe
 select expect_error('agents cannot sort', api('agent', 'list_todos', '{"sort": "oldest"}'), 'invalid_argument: sort');
 
 select create_todo('agent', 'reviews', 'waits', p_after => array[id_of('done'), id_of('dead_letter')]);
-select is(pg_temp.listed('{"queue": "reviews"}', 'reason'), 'Waits for 1 of 2 todos, including a dead letter',
+select is(pg_temp.listed('{"queue": "reviews"}', 'reason'), 'Waits for 1 todo; blocked by a dead letter',
     'a todo says that it waits for a dead letter');
 
 select api('ada', 'move_todo', '{"queue": "reviews"}', id_of('pending'));

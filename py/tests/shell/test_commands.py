@@ -244,7 +244,7 @@ def test_the_commands_for_webhooks_in_the_documentation_work(cli, base_url, tmp_
     response = Sender(created["url"], "a secret of my choice").deliver(b'{"sender": {"login": "review-bot"}}')
     assert (response.status_code, response.json()["ignored"]) == (202, "actor review-bot")
     todos = cli.json("todo list --queue github")["todos"]
-    assert [todo["endpoint"] for todo in todos] == ["reviewer", "agent"]
+    assert [todo["endpoint"] for todo in todos] == ["auditor", "agent"]
 
 
 def test_the_list_of_todos_shows_which_are_blocked(cli, admin):
