@@ -79,9 +79,14 @@ begin
     loop
         if notify_if_reopened(p_endpoint, v_queue) then
             v_reopened := v_reopened + 1;
-        else  -- one row per queue is enough
+        else
+            -- Keep two rows: an unlocked one, so that others can reopen the queue meanwhile, and a locked one, in case
+            -- the first is just being deleted.
             delete from deferred_queues where ctid = any (array(
-                select d.ctid from deferred_queues d where d.endpoint_id = p_endpoint.id and d.queue = v_queue
+                select d.ctid from deferred_queues d
+                where d.endpoint_id = p_endpoint.id and d.queue = v_queue
+                  and d.ctid <> (select k.ctid from deferred_queues k
+                                 where k.endpoint_id = p_endpoint.id and k.queue = v_queue limit 1)
                 offset 1 limit 100000 for update skip locked));
         end if;
     end loop;

@@ -123,3 +123,11 @@ def test_a_todo_committed_below_the_hints_notifies_again(db: Session, connect: C
     assert received() == READY
     db.execute("select advance_clock('1 second'); select refresh_scan_hints()")
     assert received() == READY
+
+
+def test_resuming_a_queue_notifies_while_maintenance_runs(db: Session, connect: Connect, received: Received) -> None:
+    db.execute("select pause_queue('agent', 'inbox')")
+    db.create_todos(1)
+    connect().execute("begin; select reopen_admission()")
+    db.execute("select resume_queue('agent', 'inbox')")
+    assert received() == READY
