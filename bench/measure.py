@@ -19,7 +19,7 @@ SERVER = Server("bench")
 # Commits are durable. Vacuums and checkpoints run between the rounds, so that nobody pays for another's work.
 SETTINGS = {"shared_buffers": "1GB", "max_wal_size": "8GB", "checkpoint_timeout": "1h", "autovacuum": "off"}
 PAYLOAD = json.dumps({"text": "x" * 188})  # 200 bytes
-WARM_UP_SECONDS = 1
+WARM_UP_SECONDS = 0.5
 
 
 class Load(NamedTuple):
@@ -84,7 +84,7 @@ def measure_rate(load: Load, database: str, clients: int, seconds: int) -> float
         "--log",
         f"--client={clients}",
         f"--jobs={min(clients, os.cpu_count() or 1)}",
-        f"--time={WARM_UP_SECONDS + seconds}",
+        f"--time={seconds}",
         f"--define=payload={PAYLOAD}",
         "--define=started=false",
         "--file=-",
@@ -103,6 +103,8 @@ def measure_rate(load: Load, database: str, clients: int, seconds: int) -> float
         sys.exit(f"{load.name} failed: pgbench reports {reported} todos, the database shows {found}.\n{result.stderr}")
     end_times = [int(epoch) + int(microseconds) / 1e6 for *_, epoch, microseconds in log]
     start = min(end_times) + WARM_UP_SECONDS
+    if max(end_times) <= start:
+        sys.exit(f"{load.name} did no work after its warm-up. Raise --seconds.")
     return batch_size * sum(time > start for time in end_times) / (max(end_times) - start)
 
 

@@ -1,1 +1,2 @@
-select * from pgmq.send('bench', :payload::jsonb);
+-- The forms with fewer arguments call this one, and are slower.
+select * from pgmq.send('bench', :payload::jsonb, null, clock_timestamp());
