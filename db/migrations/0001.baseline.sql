@@ -255,11 +255,11 @@ create table doorbell_rings (
 
 -- Unlogged, because every open stream writes its row again within seconds.
 create unlogged table doorbell_streams (
-    endpoint_id  uuid not null,
-    id           uuid not null,
-    listener_pid integer,                                 -- the backend of its server's LISTEN connection
-    seen_at      timestamptz not null,
-    last_rung_at timestamptz,
+    endpoint_id   uuid not null,
+    id            uuid not null,
+    listener_pids integer[],                              -- the backends of its server's LISTEN connections
+    seen_at       timestamptz not null,
+    last_rung_at  timestamptz,
     primary key (endpoint_id, id)
 );
 

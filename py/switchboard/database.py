@@ -12,7 +12,7 @@ from weakref import WeakSet, WeakValueDictionary
 import psycopg
 from psycopg import AsyncConnection, AsyncCursor
 from psycopg.abc import Params, QueryNoTemplate
-from psycopg.conninfo import conninfo_to_dict
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from psycopg.types.json import set_json_loads
 from psycopg_pool import AsyncConnectionPool
 
@@ -30,6 +30,7 @@ CONNECTION_DEFAULTS = {
 }
 # PostgreSQL refuses \u0000 (22P05), and NaN or half a surrogate pair (22P02). psycopg refuses NUL without a SQLSTATE.
 UNSTORABLE = {"22P05", "22P02", None}
+IS_PROXY = "select to_regnamespace('switchboard_remote') is not null"
 
 
 class Database:
@@ -75,9 +76,12 @@ class Database:
         finally:
             share.release()
 
-    async def connect_for_listen(self) -> AsyncConnection:
+    async def connect_for_listen(self, shard_address: str = "") -> AsyncConnection:
         """Open a connection for LISTEN, outside the pool."""
-        return await AsyncConnection.connect(**connection_parameters(self._listen_url or self._url))
+        url = self._listen_url or self._url
+        if shard_address:
+            url = shard_url(url, shard_address)
+        return await AsyncConnection.connect(**connection_parameters(url))
 
     async def can_listen(self, connection: AsyncConnection) -> bool:
         """In transaction mode, a pooler would send the notifications to other clients. Its mode cannot be detected."""
@@ -121,6 +125,12 @@ def connection_parameters(url: str) -> dict[str, Any]:
         "autocommit": True,
         "prepare_threshold": None,  # prepared statements fail behind a pooler, and after some migrations
     }
+
+
+def shard_url(proxy_url: str, address: str) -> str:
+    """The address of a shard, with the login that is used for the proxy."""
+    keys = ("user", "password", "passfile", "sslcert", "sslkey")
+    return make_conninfo(address, **{key: value for key, value in conninfo_to_dict(proxy_url).items() if key in keys})
 
 
 def parse_number(text: str) -> int | float | str:

@@ -24,6 +24,7 @@ PACKAGES = {
     "postgresql-15-cron": EXTENSIONS / "pg_cron.control",
     "postgresql-15-pgtap": EXTENSIONS / "pgtap.sql",
     "postgresql-15-plpgsql-check": EXTENSIONS / "plpgsql_check.control",
+    "postgresql-15-plproxy": EXTENSIONS / "plproxy.control",
 }
 
 

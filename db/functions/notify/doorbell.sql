@@ -4,7 +4,7 @@
 -- The open streams of an endpoint take turns, whichever server they are on. Each asks for a ring when it is notified,
 -- and every few seconds. Only the stream that has gone longest without a ring gets one; it then notifies the next.
 
-create or replace function switchboard.take_doorbell(p_endpoint text, p_stream uuid, p_listener_pid integer)
+create or replace function switchboard.take_doorbell(p_endpoint text, p_stream uuid, p_listener_pids integer[])
 returns table (todo_id uuid, queue text, kind text, title text)
 language plpgsql security definer
 set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
@@ -18,9 +18,9 @@ begin
     if (v_endpoint.active_until > v_now) is not true then
         return;
     end if;
-    insert into doorbell_streams as s (endpoint_id, id, listener_pid, seen_at)
-    values (v_endpoint.id, p_stream, p_listener_pid, v_now)
-    on conflict (endpoint_id, id) do update set listener_pid = p_listener_pid, seen_at = v_now
+    insert into doorbell_streams as s (endpoint_id, id, listener_pids, seen_at)
+    values (v_endpoint.id, p_stream, p_listener_pids, v_now)
+    on conflict (endpoint_id, id) do update set listener_pids = p_listener_pids, seen_at = v_now
     returning s.last_rung_at into v_rung_at;
     if next_stream(v_endpoint.id, p_stream) <> p_stream then
         return;
@@ -39,7 +39,7 @@ end $$;
 comment on function switchboard.take_doorbell is
 'For the server: records that a stream is open. If it is the stream''s turn, returns a ready todo to ring for.
 A todo rings at once, and again after 5 minutes, 20 minutes, 1 hour and 6 hours. Only the first 1,000 of a queue ring.
-p_listener_pid: the backend of the server''s LISTEN connection.';
+p_listener_pids: the backends of the server''s LISTEN connections. In a cluster, it has one for each shard.';
 
 
 create or replace function switchboard.close_doorbell(p_endpoint text, p_stream uuid) returns void
@@ -68,7 +68,7 @@ declare
 begin
     return (select s.id from doorbell_streams s
             where s.endpoint_id = p_endpoint_id and s.seen_at > v_now - interval '12 seconds'
-              and (s.id = p_asking or s.listener_pid in (select pid from pg_stat_get_activity(null)))
+              and (s.id = p_asking or s.listener_pids && array(select pid from pg_stat_get_activity(null)))
             order by s.last_rung_at nulls first, s.id limit 1);
 end $$;
 

@@ -30,7 +30,7 @@ select add_notify_hook('other'), ring('other');
 select is(sweep_stalled(), 1, 'a queue is nudged');
 select is_empty($$ select ring('other') $$, 'the nudge does not ring');
 
-prepare stream (text) as select title from take_doorbell('agent', repeat($1, 32)::uuid, pg_backend_pid());
+prepare stream (text) as select title from take_doorbell('agent', repeat($1, 32)::uuid, array[pg_backend_pid()]);
 execute stream('a');
 execute stream('b');
 select add_todos('1 2 3');

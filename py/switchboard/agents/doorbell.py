@@ -68,7 +68,7 @@ class Doorbell:
     async def _take_ring(self, caller: Caller, stream_id: str) -> Json | None:
         query = "select (select to_jsonb(todo) from switchboard.take_doorbell(%s, %s, %s) todo)"
         todo: Json | None = await self._operations.database.value_within_share(
-            caller.id, query, caller.id, stream_id, self._listener.backend_pid
+            caller.id, query, caller.id, stream_id, list(self._listener.backend_pids.values())
         )
         return todo
 

@@ -12,7 +12,7 @@ from pydantic import BaseModel, HttpUrl, ValidationError
 
 from switchboard.config import Settings
 from switchboard.database import connection_parameters, parse_number, to_api_error
-from switchboard.errors import ApiError
+from switchboard.errors import CODE_BY_SQLSTATE, ApiError
 from switchboard.server.logs import configure_logging
 
 RUNNING_FILE = "running.json"
@@ -81,3 +81,16 @@ def open_database(settings: Settings) -> Iterator[psycopg.Connection]:
         raise ApiError("forbidden", "Permission denied. Use a login that is a member of switchboard_admin.") from None
     except psycopg.Error as error:
         raise to_api_error(error) from None
+
+
+@contextmanager
+def report_errors() -> Iterator[None]:
+    """Tell the administrator why a command failed, without a traceback."""
+    try:
+        yield
+    except psycopg.errors.LockNotAvailable:
+        raise click.ClickException("An open transaction blocks this command. End it and try again.") from None
+    except (psycopg.Error, OSError) as error:
+        if isinstance(error, psycopg.Error) and error.sqlstate in CODE_BY_SQLSTATE:
+            raise to_api_error(error) from None
+        raise click.ClickException("\n".join([str(error), *getattr(error, "__notes__", [])])) from None

@@ -5,13 +5,11 @@ The commands in this file import their modules when they run, so that the other 
 
 import signal
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 import click
-import psycopg
 
-from switchboard.cli.connection import load_settings
+from switchboard.cli.cluster import cluster_group
+from switchboard.cli.connection import load_settings, report_errors
 from switchboard.cli.maintenance import maintenance_command
 from switchboard.cli.output import escape, print_json
 from switchboard.cli.parameters import json_option
@@ -40,7 +38,7 @@ class MainGroup(RegisterGroup):
 
 @click.group(
     cls=MainGroup,
-    commands=[maintenance_command, secrets_group],
+    commands=[cluster_group, maintenance_command, secrets_group],
     context_settings={"help_option_names": ["--help", "-h"], "max_content_width": 120},
 )
 @click.version_option(package_name="switchboard")
@@ -76,9 +74,14 @@ def serve_command() -> None:
 def migrate_command(as_json: bool) -> None:
     """Install or upgrade the database at SWITCHBOARD_DATABASE_URL."""
     from switchboard.cli.migrate import migrate
+    from switchboard.cluster.shards import is_proxy, migrate_cluster
 
+    url = load_settings("database_url").database_url
     with report_errors():
-        migrate(load_settings("database_url").database_url)
+        if is_proxy(url):
+            migrate_cluster(url)
+        else:
+            migrate(url)
     click.echo('{"up_to_date": true}' if as_json else "The database is up to date.")
 
 
@@ -97,14 +100,3 @@ def exit_on_signals() -> None:
         signal.signal(number, lambda *_: sys.exit(0))
     if signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # nohup
         signal.signal(signal.SIGHUP, lambda *_: signal.raise_signal(signal.SIGTERM))
-
-
-@contextmanager
-def report_errors() -> Iterator[None]:
-    """Tell the administrator why a command failed, without a traceback."""
-    try:
-        yield
-    except psycopg.errors.LockNotAvailable:
-        raise click.ClickException("An open transaction blocks the migration. End it and try again.") from None
-    except (psycopg.Error, OSError) as error:
-        raise click.ClickException("\n".join([str(error), *getattr(error, "__notes__", [])])) from None

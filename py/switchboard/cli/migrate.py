@@ -100,7 +100,7 @@ def apply_migrations(database_url: str) -> None:
 
 def schema_checksum() -> str:
     """Identifies the tables and functions of this version. `doctor` compares it with the installed one."""
-    files = sorted([*DB.glob("migrations/*.sql"), *DB.glob("functions/**/*.sql")])
+    files = sorted([*DB.glob("migrations/*.sql"), *DB.glob("functions/**/*.sql"), *DB.glob("cluster/*.sql")])
     return hashlib.sha256(b"".join(file.read_bytes() for file in files)).hexdigest()
 
 
@@ -116,6 +116,6 @@ def retry(step: Callable[[], object], conflicts: tuple[type[psycopg.Error], ...]
             return
         except conflicts:
             if attempt == 0:
-                log.warning("Another transaction blocks the migration. Retrying for up to a minute.")
+                log.warning("Another transaction blocks this command. Retrying for up to a minute.")
             time.sleep(0.8)
     step()

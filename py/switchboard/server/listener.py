@@ -3,11 +3,11 @@
 import asyncio
 import logging
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import aclosing, contextmanager, suppress
 
 import psycopg
 
-from switchboard.database import Database
+from switchboard.database import IS_PROXY, Database
 
 log = logging.getLogger(__name__)
 
@@ -33,7 +33,9 @@ class Subscription:
 class Listener:
     def __init__(self) -> None:
         self.shutting_down = False  # requests that wait or stream must end when this is set
-        self.backend_pid: int | None = None
+        self.backend_pids: dict[str, int] = {}  # by the address of the shard; "" for the database itself
+        self._shards: dict[str, asyncio.Task[None]] = {}
+        self._tasks = asyncio.TaskGroup()
         self._subscriptions: set[Subscription] = set()
 
     @contextmanager
@@ -51,20 +53,43 @@ class Listener:
         self._notify(None)
 
     async def run(self, database: Database) -> None:
+        async with self._tasks:
+            await self._listen(database)
+
+    async def _listen(self, database: Database, shard_address: str = "") -> None:
         while True:
             try:
-                async with await database.connect_for_listen() as connection:
+                async with await database.connect_for_listen(shard_address) as connection:
                     if not await database.can_listen(connection):
                         log.warning("Polling for todos, because of a connection pooler. Set SWITCHBOARD_LISTEN_URL.")
                         return
+                    [(is_proxy,)] = await (await connection.execute(IS_PROXY)).fetchall()
                     await connection.execute(LISTEN)
-                    self.backend_pid = connection.info.backend_pid
-                    self._notify(None)  # covers what happened while nobody was listening
-                    async for notification in connection.notifies():
-                        self._notify(notification.payload.partition(":")[0])
+                    self.backend_pids[shard_address] = connection.info.backend_pid
+                    while True:
+                        if is_proxy:
+                            await self._listen_on_shards(database, connection)
+                        await self._pass_on_notifications(connection)
             except psycopg.Error:
                 log.warning("No connection to the database. Check that it is running and accepts the login.")
             await asyncio.sleep(1)
+
+    async def _listen_on_shards(self, database: Database, connection: psycopg.AsyncConnection) -> None:
+        """The proxy of a cluster does not forward notifications, so each shard needs its own connection."""
+        addresses = {address async for (address,) in await connection.execute("select address from switchboard.shards")}
+        for address in self._shards.keys() - addresses:
+            self._shards.pop(address).cancel()
+        for address in addresses - self._shards.keys():
+            self._shards[address] = self._tasks.create_task(self._listen(database, address))
+
+    async def _pass_on_notifications(self, connection: psycopg.AsyncConnection) -> None:
+        """Return when the shards have changed."""
+        self._notify(None)  # covers what happened while nobody was listening
+        async with aclosing(connection.notifies()) as notifications:
+            async for notification in notifications:
+                if notification.payload == "shards":
+                    return
+                self._notify(notification.payload.partition(":")[0])
 
     def _notify(self, notified_id: str | None) -> None:
         for subscription in self._subscriptions:

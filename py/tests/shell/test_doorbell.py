@@ -34,7 +34,7 @@ def open_stream(monkeypatch):
 
 
 def wait_for_streams(admin, count):
-    query = "select count(listener_pid) from switchboard_private.doorbell_streams"
+    query = "select count(listener_pids[1]) from switchboard_private.doorbell_streams"
     wait_until(lambda: admin.column(query) == [count])
 
 

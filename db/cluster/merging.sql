@@ -1,0 +1,142 @@
+-- Calls that go to all shards. Background work skips a shard that cannot be reached, so that the others continue.
+-- Lists and metrics fail instead, because they would be incomplete.
+
+-- Joins the answers of an operation: lists are merged, and numbers are added up.
+create or replace function switchboard_private.merge_answers(p_arguments jsonb, p_answers jsonb[]) returns jsonb
+language plpgsql
+as $$
+declare
+    v_limit    integer := least(coalesce(argument(p_arguments, 'limit')::numeric, 50), 200);
+    v_has_more boolean := exists (select from unnest(p_answers) answer where answer ? 'next_before');
+    v_merged   jsonb   := '{}';
+    v_items    jsonb[];
+    v_name     text;
+begin
+    for v_name in select jsonb_object_keys(p_answers[1] - 'next_before') loop
+        if jsonb_typeof(p_answers[1]->v_name) = 'number' then
+            v_merged[v_name] := (select to_jsonb(sum((answer->v_name)::numeric)) from unnest(p_answers) answer);
+            continue;
+        end if;
+        v_items := array(select jsonb_array_elements(answer->v_name) from unnest(p_answers) answer);
+        if v_name in ('todos', 'events', 'audit', 'refused_deliveries') then  -- these lists have pages
+            v_items := array(select item from unnest(v_items) item
+                             order by case when p_arguments->>'sort' = 'oldest' then (item->>'id')::uuid end,
+                                      (item->>'id')::uuid desc);
+            if v_has_more or cardinality(v_items) > v_limit then
+                v_items := v_items[:v_limit];
+                v_merged['next_before'] := v_items[v_limit]->'id';
+            end if;
+        elsif v_name = 'jobs' then
+            v_items := array(select to_jsonb(j) from switchboard.jobs j order by j.name);
+        else
+            v_items := array(select item from unnest(v_items) with ordinality listed (item, position)
+                             order by item->>sort_field(v_name) collate "C", position
+                             limit case when v_name in ('claims', 'questions') then v_limit end);
+        end if;
+        v_merged[v_name] := to_jsonb(v_items);
+    end loop;
+    return v_merged;
+end $$;
+
+
+create or replace function switchboard_private.sort_field(p_list text) returns text
+language sql immutable
+as $$
+    select coalesce('{"humans": "name", "endpoints": "slug", "queues": "endpoint", "totals": "endpoint",
+                      "claims": "claimed_at", "questions": "asked_at", "stalled_queues": "waiting_since"
+                     }'::jsonb->>p_list, 'created_at')
+$$;
+
+
+create or replace function switchboard_private.reachable_shards() returns setof text
+language plpgsql
+as $$
+declare
+    v_shard text;
+begin
+    foreach v_shard in array shard_names() loop
+        begin
+            perform ping(v_shard);
+            return next v_shard;
+        exception when internal_error or operator_intervention then
+            raise log '%', sqlerrm;
+        end;
+    end loop;
+end $$;
+
+
+create or replace function switchboard_private.proxy_take_hook_calls(
+    p_limit integer, p_limit_per_hook integer, p_sending uuid[])
+returns table (endpoint_id uuid, hook_id uuid, id uuid, try integer, url text, encrypted_secrets bytea[], body jsonb)
+language plpgsql
+as $$
+declare
+    v_left  integer := least(coalesce(p_limit, 10), 100);
+    v_taken integer;
+    v_shard text;
+begin
+    for v_shard in select * from reachable_shards() order by random() loop
+        return query select * from switchboard_remote.take_hook_calls(v_shard, v_left, p_limit_per_hook, p_sending);
+        get diagnostics v_taken = row_count;
+        v_left := v_left - v_taken;
+    end loop;
+end $$;
+
+
+create or replace function switchboard_private.proxy_due_jobs() returns setof text
+language sql
+as $$ select distinct job from reachable_shards() shard, switchboard_remote.due_jobs(shard) job order by job $$;
+
+
+create or replace function switchboard_private.proxy_list_secrets()
+returns table (kind text, endpoint text, id uuid, encrypted_secret bytea)
+language sql
+as $$ select s.* from unnest(shard_names()) shard, switchboard_remote.list_secrets(shard) s $$;
+
+
+-- During a move, a person's totals are on two shards. They are left out then, because a counter must never fall.
+create or replace function switchboard_private.proxy_metrics(p_collector text)
+returns table (name text, labels jsonb, value double precision)
+language sql
+as $$
+    select m.name, m.labels, case when m.name ~ '_(seconds|late)$' then max(m.value) else sum(m.value) end
+    from unnest(shard_names()) shard, switchboard_remote.metrics(shard, p_collector) m
+    where p_collector <> 'totals' or not exists (select from moves where copy_on is not null)
+    group by 1, 2 order by 1, 2
+$$;
+
+
+create or replace function switchboard_private.proxy_diagnose()
+returns table (name text, severity text, problem text, advice text, subjects text[])
+language sql
+as $$
+    with reachable (shard) as (select reachable_shards())
+    select d.name, d.severity, d.problem, d.advice, array_remove(array_agg(distinct subject), null)
+    from reachable, switchboard_remote.diagnose(shard) d left join unnest(d.subjects) subject on true
+    group by 1, 2, 3, 4
+    union all values
+        ('shards', 'error', 'The proxy cannot reach these shards', 'Look for the reason in the log of the proxy.',
+         array(select s.name from shards s except table reachable order by 1)),
+        ('moves', 'warning', 'The moves of these people are not finished',
+         'If `switchboard cluster move` was interrupted, run it again.',
+         array(select human_id::text from moves where copy_on is not null order by 1))
+$$;
+
+
+-- Unlike the other views, this one works while a shard is down, because /readyz reads it.
+create or replace function switchboard_private.merged_jobs()
+returns table (name text, last_run_at timestamptz, late boolean)
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$
+    select j.name, min(j.last_run_at), bool_or(j.late) from reachable_shards() shard, jobs_on(shard) j group by j.name
+$$;
+
+create or replace view switchboard.jobs as select * from merged_jobs();
+grant select on switchboard.jobs to switchboard_app, switchboard_readonly, switchboard_worker;
+
+create or replace view switchboard.shards as select name, address from shards;
+comment on view switchboard.shards is 'One row per shard. To get notifications, LISTEN on each of them.';
+grant select on switchboard.shards to switchboard_app, switchboard_readonly;
+
+grant usage on schema switchboard to switchboard_app, switchboard_readonly, switchboard_worker, switchboard_cron;

@@ -1,0 +1,189 @@
+"""Adding, removing and upgrading the shards of a cluster."""
+
+import re
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+import psycopg
+from psycopg import Connection
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
+
+from switchboard.cli.migrate import CATALOG_RACES, DB, LOCK_ERRORS, accepts_session_options, migrate, retry
+from switchboard.cluster.proxy import drop_foreign_tables, generate_schema, install_routing
+from switchboard.database import IS_PROXY, connection_parameters, shard_url
+from switchboard.errors import ApiError
+from switchboard.operations import Json
+
+# PL/Proxy ignores connect_timeout. With these, it notices within seconds that a shard's machine is gone.
+ADDRESS_DEFAULTS = {"tcp_user_timeout": 3000, "keepalives_idle": 5, "keepalives_interval": 1}
+SESSION_SETTINGS = """
+    set search_path = switchboard_private, pg_temp;
+    set standard_conforming_strings = on;
+    set datestyle = 'ISO';
+    set intervalstyle = 'postgres';
+    set default_transaction_isolation = 'read committed';
+    set synchronous_commit = on;
+    set statement_timeout = 0;
+    set idle_in_transaction_session_timeout = 0;
+    set idle_session_timeout = 0"""
+UNIQUE_NAMES = """
+    select 'person', name, id from humans
+    union all select 'endpoint', slug, human_id from endpoints
+    union all select 'login', b.login::text, e.human_id from bound_logins b join endpoints e on e.id = b.endpoint_id
+    union all select 'identity', array[issuer, subject]::text, human_id from identities"""
+
+
+def connect(url: str) -> Connection:
+    connection = psycopg.connect(**connection_parameters(url))
+    connection.execute(SESSION_SETTINGS)
+    return connection
+
+
+def is_proxy(url: str) -> bool:
+    with psycopg.connect(**connection_parameters(url)) as connection:
+        return connection.execute(IS_PROXY).fetchone() == (True,)
+
+
+@dataclass
+class Cluster:
+    url: str
+    proxy: Connection
+
+    def addresses(self) -> dict[str, str]:
+        return dict(self.proxy.execute("select name, address from shards order by name").fetchall())
+
+    def connect_to(self, name: str) -> Connection:
+        if name not in (addresses := self.addresses()):
+            raise ApiError("not_found", "No shard has this name. See `switchboard cluster list`.")
+        return connect(shard_url(self.url, addresses[name]))
+
+    def update_proxy(self, change: Callable[[], None] = lambda: None) -> None:
+        """Make a change and generate the schema again, in one transaction. Calls wait behind its locks only briefly."""
+
+        def attempt() -> None:
+            with self.proxy.transaction():
+                self.proxy.execute("set local lock_timeout = '200ms'")
+                install_routing(self.proxy)
+                self.proxy.execute("select lock_names()")
+                change()
+                with self.connect_to(min(self.addresses())) as shard:
+                    generate_schema(self.proxy, shard)
+                self.proxy.execute("notify switchboard_internal, 'shards'")
+
+        retry(attempt, LOCK_ERRORS)
+
+
+@contextmanager
+def open_cluster(url: str, create: bool = False) -> Iterator[Cluster]:
+    """Connect to the proxy. Commands that change the cluster run one at a time."""
+    if not accepts_session_options(url):
+        raise ApiError("invalid_argument", "Connect directly to the proxy, without a connection pooler.")
+    with connect(url) as proxy:
+        if proxy.info.parameter_status("is_superuser") != "on":
+            raise ApiError("forbidden", "Changing a cluster needs a superuser of the proxy.")
+        proxy.execute("select pg_advisory_lock(hashtext('commands'), 0)")
+        if create:
+            if proxy.execute("select to_regclass('switchboard.todos')").fetchone() != (None,):
+                raise ApiError("conflict", "This database is in use. Set SWITCHBOARD_DATABASE_URL to an empty one.")
+            retry(lambda: proxy.execute((DB / "bootstrap.sql").read_bytes()), CATALOG_RACES)
+        else:
+            check_proxy(url)
+        yield Cluster(url, proxy)
+
+
+def check_proxy(url: str) -> None:
+    if not is_proxy(url):
+        raise ApiError("conflict", "SWITCHBOARD_DATABASE_URL is not a proxy. See `switchboard cluster init --help`.")
+
+
+def add_shard(cluster: Cluster, name: str, url: str) -> None:
+    """Add a new or existing database, or change the address of a shard."""
+    if not re.fullmatch(r"[a-z0-9][a-z0-9_-]{0,39}", name):
+        raise ApiError("invalid_argument", "A shard's name has up to 40 lowercase letters, digits, _ and -.")
+    address = parse_address(url)
+    url = shard_url(cluster.url, address)
+    is_new = not is_proxy(cluster.url) or name not in cluster.addresses()
+
+    def register() -> None:
+        if is_new:
+            add_routes(cluster, name, shard)
+        query = "insert into shards values (%s, %s) on conflict (name) do update set address = excluded.address"
+        cluster.proxy.execute(query, [name, address])
+        cluster.proxy.execute("select ping(%s)", [name])
+        shard.execute(f"comment on schema switchboard_shard is '{name}'")
+
+    with connect(url) as shard:
+        check_identity(cluster, shard, name, is_new)
+        migrate_shard(url)
+        cluster.update_proxy(register)
+
+
+def parse_address(url: str) -> str:
+    parameters = conninfo_to_dict(url)
+    if {"user", "password"} & parameters.keys() or not {"host", "dbname"} <= parameters.keys():
+        raise ApiError("invalid_argument", "Give a host and a database, without a login: postgresql://host/database")
+    return make_conninfo("", **ADDRESS_DEFAULTS | parameters)
+
+
+def check_identity(cluster: Cluster, shard: Connection, name: str, is_new: bool) -> None:
+    """A shard stores its own name, so that a wrong address cannot replace it or add it twice."""
+    query = "select current_database(), pg_postmaster_start_time()"
+    is_same_database = shard.execute(query).fetchone() == cluster.proxy.execute(query).fetchone()
+    if is_same_database or shard.execute(IS_PROXY).fetchone() == (True,):
+        raise ApiError("conflict", "A proxy cannot be a shard. Give the address of another database.")
+    [(stored_name,)] = shard.execute("select obj_description(to_regnamespace('switchboard_shard'), 'pg_namespace')")
+    if stored_name not in (None, name):
+        raise ApiError("conflict", f"This database is already the shard {stored_name}. Check the address.")
+    if stored_name is None and not is_new:
+        raise ApiError("conflict", f"The shard {name} is another database. Check the address, or choose a new name.")
+
+
+def add_routes(cluster: Cluster, name: str, shard: Connection) -> None:
+    for kind, key, human_id in shard.execute(UNIQUE_NAMES):
+        [(other,)] = cluster.proxy.execute("select shard from ask_shards(%s, %s)", [kind, key])
+        if other:
+            raise ApiError("conflict", f"The shard {other} also has the {kind} {key}. Add an empty database instead.")
+        cluster.proxy.execute("select remember_route((%s, %s, %s, %s, now()))", [kind, key, human_id, name])
+
+
+def remove_shard(cluster: Cluster, name: str) -> None:
+    def unregister() -> None:
+        in_move = cluster.proxy.execute("select from moves where copy_on = %s", [name]).rowcount
+        if in_move or shard.execute("select from humans").rowcount or len(cluster.addresses()) == 1:
+            raise ApiError("conflict", "This shard is still needed. Move its people to another shard first.")
+        cluster.proxy.execute("delete from shards where name = %s", [name])
+        drop_foreign_tables(cluster.proxy, name)
+
+    with cluster.connect_to(name) as shard:
+        cluster.update_proxy(unregister)
+        shard.execute("comment on schema switchboard_shard is null")
+
+
+def list_shards(url: str) -> Iterator[Json]:
+    """The people of a shard are None if it cannot be reached."""
+    check_proxy(url)
+    with psycopg.connect(**connection_parameters(url)) as proxy:
+        shards = proxy.execute("select name, address from switchboard.shards order by name").fetchall()
+    for name, address in shards:
+        try:
+            with psycopg.connect(**connection_parameters(shard_url(url, address))) as shard:
+                [(answer,)] = shard.execute("select switchboard.run('list_humans')")
+            people = [human["name"] for human in answer["humans"]]
+        except psycopg.OperationalError:
+            people = None
+        shown = {key: value for key, value in conninfo_to_dict(address).items() if key not in ADDRESS_DEFAULTS}
+        yield {"name": name, "address": make_conninfo("", **shown), "people": people}
+
+
+def migrate_cluster(url: str) -> None:
+    with open_cluster(url) as cluster:
+        for address in cluster.addresses().values():
+            migrate_shard(shard_url(url, address))
+        cluster.update_proxy()
+
+
+def migrate_shard(url: str) -> None:
+    migrate(url)
+    with connect(url) as shard, shard.transaction():
+        shard.execute((DB / "cluster/shard.sql").read_bytes())
