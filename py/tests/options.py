@@ -16,7 +16,12 @@ def pytest_configure(config: pytest.Config) -> None:
         raise pytest.UsageError(f"The tests need more packages. On Debian 12: apt-get install {' '.join(missing)}")
 
 
+@pytest.hookimpl(tryfirst=True)  # before -m selects by markers
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Function]) -> None:
+    for item in items:
+        if "cluster_runs" in item.fixturenames:
+            item.add_marker("slow")
+            item.add_marker("postgres15")
     if config.getoption("postgres") != 15:
         deselected = [i for i in items if i.get_closest_marker("postgres15") or "cron_database_url" in i.fixturenames]
         config.hook.pytest_deselected(items=deselected)
