@@ -6,10 +6,10 @@ RUN := .venv/.run
 DEV := .venv/.dev
 PEERS := .venv/peers/.unpacked
 PYTEST := $(PY) -m pytest --quiet --numprocesses 2
-INSTALL := $(PY) -m pip install -qq --disable-pip-version-check --editable
+INSTALL := $(PY) -m pip install -qq --disable-pip-version-check --constraint constraints.txt --editable
 
 .DEFAULT_GOAL := help
-.PHONY: help up demo docs lint check test stress bench bench-board clean
+.PHONY: help up demo docs lint check test stress bench bench-board dist constraints clean
 
 help: ## Show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' Makefile
@@ -45,11 +45,23 @@ bench: $(RUN) $(PEERS) ## Compare the speed with pgmq and Procrastinate; for opt
 bench-board: $(RUN) ## Measure the board with 5 million todos and 100 open tabs; for options, add ARGS=--help
 	@PYTHONPATH=py/tests exec $(PY) -m bench.board $(ARGS)
 
+dist: $(DEV) ## Build the source archive in dist/, and the wheel from it
+	rm -rf dist
+	$(PY) -m hatchling build --target sdist
+	$(PY) -m pip wheel --quiet --no-deps --no-build-isolation --no-cache-dir --wheel-dir dist dist/*.tar.gz
+
+constraints: ## Renew constraints.txt with the newest versions that pyproject.toml allows
+	$(PYTHON) -m venv --clear .venv/newest
+	.venv/newest/bin/python -m pip install -qq --editable '.[dev]'
+	echo '# The versions that make and the image install. To renew them: make constraints test' > constraints.txt
+	.venv/newest/bin/python -m pip freeze --exclude-editable >> constraints.txt
+	rm -rf .venv/newest
+
 clean: ## Stop the test servers, and remove installed packages and caches; keep the data
 	$(PYTHON) py/tests/servers.py
 	rm -rf .venv .mypy_cache .pytest_cache .ruff_cache dist py/tests/shell/*/node_modules
 
-$(RUN): pyproject.toml
+$(RUN): pyproject.toml constraints.txt
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
 	  { echo "Python 3.11 or later is required. To choose one: make PYTHON=python3.12 up" >&2; exit 1; }
 	@echo "Installing Switchboard into .venv"

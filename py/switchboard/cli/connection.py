@@ -13,6 +13,7 @@ from pydantic import BaseModel, HttpUrl, ValidationError
 from switchboard.config import Settings
 from switchboard.database import connection_parameters, parse_number, to_api_error
 from switchboard.errors import CODE_BY_SQLSTATE, ApiError
+from switchboard.paths import DOCS
 from switchboard.server.logs import configure_logging
 
 RUNNING_FILE = "running.json"
@@ -34,7 +35,7 @@ def load_settings(*required: str) -> Settings:
         problems = [f"SWITCHBOARD_{str(item['loc'][0]).upper()}: {item['msg']}." for item in error.errors()]
         raise click.UsageError("\n".join(problems)) from None
     if missing := [f"SWITCHBOARD_{name.upper()}" for name in required if not getattr(settings, name)]:
-        raise click.UsageError(f"Set {' and '.join(missing)}. See docs/operations.md.")
+        raise click.UsageError(f"Set {' and '.join(missing)}. See {DOCS}/operations.md.")
     configure_logging(settings.log_level, settings.log_format)
     return settings
 

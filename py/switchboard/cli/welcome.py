@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 from pydantic import BaseModel
 
 from switchboard.embedded.files import BIN, find_site_packages
+from switchboard.paths import DOCS
 
 EXAMPLE_BODY = '{"action":"opened","issue":{"number":1,"title":"Say hello"},"repository":{"full_name":"acme/app"}}'
 
@@ -46,13 +47,14 @@ Switchboard is running.
 
    For a program: export DATABASE_URL={shlex.quote(details.database_url)}
 
+The manual is in {DOCS}.
 The data is in {details.folder}. Press Ctrl-C to stop.
 """
 
 
 def format_agent_step(details: ConnectionDetails) -> str:
     if details.credential is None:
-        return f"The first credential for {details.mcp_url} is no longer valid. To get another, see docs/agents.md."
+        return f"The first credential for {details.mcp_url} is no longer valid. To get another, see {DOCS}/agents.md."
     authorization = f"Bearer {details.credential}"
     server = {"type": "http", "url": details.mcp_url, "headers": {"Authorization": authorization}}
     return f"""Connect an agent. Add this to the configuration of your MCP client:
@@ -67,7 +69,7 @@ def format_agent_step(details: ConnectionDetails) -> str:
 
 def format_webhook_step(details: ConnectionDetails) -> str:
     if details.signing_secret is None:
-        return "The first webhook is no longer available. To create another, see docs/webhooks.md."
+        return f"The first webhook is no longer available. To create another, see {DOCS}/webhooks.md."
     signature = hmac.digest(details.signing_secret.encode(), EXAMPLE_BODY.encode(), "sha256").hex()
     return f"""Send a signed GitHub delivery from another terminal:
 
