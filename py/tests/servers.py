@@ -18,6 +18,7 @@ HOME = Path(f"/tmp/switchboard-test-{os.getuid()}-{hashlib.sha256(bytes(ROOT)).h
 DEBIAN = Path("/usr/lib/postgresql/15")
 EXTENSIONS = Path("/usr/share/postgresql/15/extension")
 PGBOUNCER = Path("/usr/sbin/pgbouncer")
+AS_POSTGRES: dict[str, Any] = {"user": "postgres", "group": "postgres", "extra_groups": []} if os.getuid() == 0 else {}
 PACKAGES = {
     "pgbouncer": PGBOUNCER,
     "postgresql-15": DEBIAN / "bin/initdb",
@@ -84,10 +85,9 @@ class Server:
             shutil.rmtree(self.folder)
 
     def _run(self, program: str, *arguments: str, check: bool = True) -> bool:
-        user: dict[str, Any] = {"user": "postgres", "group": "postgres", "extra_groups": []} if os.getuid() == 0 else {}
         command = [str(self.programs / program), *arguments]
         result = subprocess.run(
-            command, cwd=self.folder, env={"PGDATA": "data"}, capture_output=True, text=True, **user
+            command, cwd=self.folder, env={"PGDATA": "data"}, capture_output=True, text=True, **AS_POSTGRES
         )
         if check and result.returncode != 0:
             raise RuntimeError(f"{program} failed in {self.folder}:\n{result.stderr}")

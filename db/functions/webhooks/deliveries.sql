@@ -3,12 +3,17 @@
 
 create or replace function switchboard.find_webhook(p_token text)
 returns table (endpoint_id uuid, id uuid, source_type text, encrypted_secrets bytea[])
-language sql security definer
+language plpgsql security definer
 set search_path = switchboard_private, pg_temp
 as $$
-    select w.endpoint_id, w.id, w.source_type, valid_secrets(w.encrypted_secret, w.previous_secret, w.previous_until)
-    from webhook_by_token(p_token) w where w.id is not null
-$$;
+declare
+    v_webhook webhooks := webhook_by_token(p_token);  -- in FROM, it would fail while a migration adds a column
+begin
+    return query
+    select v_webhook.endpoint_id, v_webhook.id, v_webhook.source_type,
+           valid_secrets(v_webhook.encrypted_secret, v_webhook.previous_secret, v_webhook.previous_until)
+    where v_webhook.id is not null;
+end $$;
 
 comment on function switchboard.find_webhook is
 'For the server: returns the incoming webhook with this token in its URL, or no row. For 24 hours after a rotation,

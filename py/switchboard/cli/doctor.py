@@ -10,12 +10,13 @@ import psycopg
 from psycopg import Connection
 
 from switchboard.cli.connection import connect, find_settings
-from switchboard.cli.migrate import schema_checksum
+from switchboard.cli.migrate import installed_checksum, schema_checksum
 from switchboard.cli.output import escape, print_json
 from switchboard.config import Settings
 from switchboard.crypto import Keyring
 from switchboard.database import describe
 from switchboard.errors import ApiError
+from switchboard.paths import DOCS
 
 SUBJECTS_SHOWN = 3
 COLORS = {"error": "red", "warning": "yellow", "skipped": None, "ok": "green"}  # in the order of the report
@@ -81,7 +82,7 @@ def check_database(connection: Connection, settings: Settings) -> Iterator[Findi
 
 
 def check_schema(connection: Connection) -> Finding:
-    [(checksum,)] = connection.execute("select obj_description(to_regnamespace('switchboard_migrations'))")
+    checksum = installed_checksum(connection)
     if checksum is None:
         return Finding("schema", "error", "The schema is not installed.", "Run `switchboard migrate`.")
     if checksum != schema_checksum():
@@ -157,7 +158,7 @@ def print_report(findings: list[Finding]) -> None:
     if passed := sorted(finding.check for finding in findings if finding.status == "ok"):
         print_entry("ok", ", ".join(passed))
     if any(finding.status in ("error", "warning") for finding in findings):
-        click.echo("\nEach check has a runbook in docs/monitoring.md.")
+        click.echo(f"\nEach check has a runbook in {DOCS}/monitoring.md.")
 
 
 def print_entry(status: str, text: str) -> None:

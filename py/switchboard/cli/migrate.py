@@ -5,7 +5,6 @@ import hashlib
 import logging
 import time
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
@@ -15,10 +14,11 @@ from psycopg import errors
 from psycopg.conninfo import conninfo_to_dict
 from yoyo import get_backend, read_migrations
 
+from switchboard.paths import ROOT
+
 log = logging.getLogger(__name__)
 
-PACKAGE = Path(__file__).resolve().parents[1]
-DB = PACKAGE / "db" if (PACKAGE / "db").is_dir() else PACKAGE.parents[1] / "db"  # in a wheel, or in a checkout
+DB = ROOT / "db"
 
 # While a migration waits for a lock, claims queue up behind it. So it gives up quickly and tries again.
 OWNER_OPTIONS = "-c role=switchboard_owner -c search_path=switchboard_migrations -c lock_timeout=200ms"
@@ -89,6 +89,8 @@ def apply_migrations(database_url: str) -> None:
         if set(backend.get_applied_migration_hashes()) - {migration.hash for migration in migrations}:
             raise ClickException("The database was migrated by a newer version of Switchboard. Use that version.")
         with backend.transaction():
+            if installed_checksum(backend.connection) not in (None, schema_checksum()):
+                backend.connection.execute((DB / "pause_calls.sql").read_bytes())
             for migration in backend.to_apply(migrations):
                 migration.process_steps(backend, "apply")
                 backend.execute("reset search_path")
@@ -102,6 +104,11 @@ def schema_checksum() -> str:
     """Identifies the tables and functions of this version. `doctor` compares it with the installed one."""
     files = sorted([*DB.glob("migrations/*.sql"), *DB.glob("functions/**/*.sql"), *DB.glob("cluster/*.sql")])
     return hashlib.sha256(b"".join(file.read_bytes() for file in files)).hexdigest()
+
+
+def installed_checksum(connection: psycopg.Connection) -> str | None:
+    [(checksum,)] = connection.execute("select obj_description(to_regnamespace('switchboard_migrations'))")
+    return str(checksum) if checksum else None
 
 
 def connect_as_owner(database_url: str) -> Any:

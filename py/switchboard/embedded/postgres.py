@@ -8,6 +8,7 @@ import time
 import zlib
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from importlib.metadata import version
 from pathlib import Path
 from typing import IO
 
@@ -15,6 +16,7 @@ from click import ClickException
 from psycopg import pq
 
 from switchboard.embedded import files
+from switchboard.paths import DOCS
 
 START_SECONDS = 300  # recovery after a crash can be slow
 INITDB_OPTIONS = [
@@ -51,6 +53,7 @@ class EmbeddedPostgres:
             self._stop_orphan(lock)
             if not self._data.exists():
                 self._create_cluster(lock)
+            self._check_version()
             self.port = find_free_port(self.port)
             process = self._spawn(lock, "postgres", "-D", self._data, f"--port={self.port}", *SERVER_OPTIONS)
             try:
@@ -83,6 +86,15 @@ class EmbeddedPostgres:
             if self._spawn(lock, "initdb", "-D", draft, "--pwfile", password_file, *INITDB_OPTIONS).wait() != 0:
                 raise self._start_error()
         password_file.unlink()
+
+    def _check_version(self) -> None:
+        stored = (self._data / "PG_VERSION").read_text().strip()
+        installed = version(files.WHEEL).partition(".")[0]
+        if stored != installed:
+            raise ClickException(
+                f"The data is from PostgreSQL {stored}, but this Switchboard includes PostgreSQL {installed}. "
+                f'To convert the data, follow "The embedded PostgreSQL" in {DOCS}/upgrading.md.'
+            )
 
     def _spawn(self, lock: IO[str], program: str, *arguments: str | Path) -> subprocess.Popen[bytes]:
         with open(self.log_file, "a", opener=files.open_private) as log:

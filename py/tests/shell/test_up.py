@@ -20,6 +20,8 @@ import pytest
 from servers import ROOT
 from shell.board.support import Visitor
 from shell.support import Admin, Agent, Sender, environment, lease, wait_until
+from shell.upgrades.support import documented_commands
+from switchboard.embedded.files import BIN, find_site_packages
 
 pytestmark = pytest.mark.slow
 
@@ -145,6 +147,33 @@ def test_killing_the_server_or_postgres_loses_nothing_acknowledged(up, data_dir,
         admin = Admin(connection)
         assert set(delivered) <= set(admin.column("select id::text from switchboard.todos"))
         assert set(completed) <= set(admin.column("select id::text from switchboard.todos where state = 'done'"))
+
+
+@pytest.mark.stress
+@pytest.mark.timeout(600)
+def test_data_of_another_major_version_is_refused_and_converted_as_documented(up, data_dir, tmp_path):
+    def run_and_stop(script, process, details):
+        variables = {"DATABASE_URL": details["database_url"], "PATH": f"{find_site_packages() / BIN}:{os.defpath}"}
+        subprocess.run(["sh", "-ec", script], cwd=tmp_path, env=variables, check=True)
+        process.terminate()
+        process.wait(30)
+
+    (tmp_path / ".switchboard").symlink_to(data_dir)
+    back_up, move_aside, restore = documented_commands("The embedded PostgreSQL")
+    process = up("--json")
+    before = json.loads(process.stdout.readline())
+    Sender(before["webhook_url"], before["signing_secret"]).deliver().raise_for_status()
+    run_and_stop(back_up, process, before)
+
+    (data_dir / "postgres/data/PG_VERSION").write_text("17\n")
+    assert re.search(r"from PostgreSQL 17.*upgrading\.md", fail_to_run("up", data_dir=data_dir, port=0))
+    subprocess.run(["sh", "-ec", move_aside], cwd=tmp_path, check=True)
+    process = up("--json")
+    run_and_stop(restore, process, json.loads(process.stdout.readline()))
+
+    after = json.loads(up("--json").stdout.readline())
+    assert (after["credential"], after["signing_secret"]) == (before["credential"], before["signing_secret"])
+    assert "todo" in Agent(after["mcp_url"], before["credential"]).call("claim_next")
 
 
 def test_a_port_in_use_is_reported(data_dir):

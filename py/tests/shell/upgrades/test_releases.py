@@ -1,0 +1,109 @@
+"""An upgrade from the last release to this checkout, and to an invented migration after it.
+
+In a clone without tags, the checkout also stands in for the last release.
+"""
+
+import shutil
+import subprocess
+import sys
+from contextlib import ExitStack
+from functools import partial
+
+import pytest
+
+from database.support import JOBS, Session
+from servers import ROOT
+from shell.support import environment, lease
+from shell.upgrades.support import IdleTodos, dump_schema, under_load, work_in_sql
+from switchboard.cli import migrate as module
+from switchboard.cli.migrate import migrate
+
+pytestmark = pytest.mark.slow
+
+NEXT_MIGRATION = """
+    alter table switchboard_private.todos add invented integer not null default 0;
+    alter table switchboard_private.endpoints add invented integer not null default 7;
+    alter table switchboard_private.credentials add invented text;
+    alter table switchboard_private.webhooks add invented text;
+"""
+
+
+@pytest.fixture
+def last_release(tmp_path):
+    """A folder with the files of the newest release before this commit."""
+    if not (ROOT / ".git").exists() or not shutil.which("git"):
+        return ROOT
+    describe = ["git", "describe", "--tags", "--abbrev=0", "--match=v1.*", "HEAD^"]
+    if not (tag := subprocess.run(describe, cwd=ROOT, capture_output=True, text=True).stdout.strip()):
+        return ROOT
+    subprocess.run(["git", "archive", "--output", tmp_path / "old.zip", tag, "db", "py"], cwd=ROOT, check=True)
+    shutil.unpack_archive(tmp_path / "old.zip", tmp_path / tag)
+    return tmp_path / tag
+
+
+@pytest.fixture
+def database_url(empty_database_url, migrated_template, last_release, monkeypatch):
+    """A database of the last release. Other processes that the test starts also run that release."""
+    monkeypatch.setenv("PYTHONPATH", str(last_release / "py"))
+    command = [sys.executable, "-m", "switchboard", "migrate"]
+    subprocess.run(command, env=environment(database_url=empty_database_url), check=True)
+    return empty_database_url
+
+
+@pytest.fixture
+def connect(database_url):
+    with ExitStack() as stack:
+        yield lambda: stack.enter_context(Session.open(database_url))
+
+
+@pytest.fixture
+def next_release(tmp_path, migrated_template, monkeypatch):
+    """Makes migrate() add columns, and change new_todo to fill one of them. The old new_todo would fail."""
+    db = shutil.copytree(ROOT / "db", tmp_path / "next")
+    (db / "migrations/9999.next.sql").write_text(NEXT_MIGRATION)
+    file = db / "functions/todos/create.sql"
+    file.write_text(
+        file.read_text().replace("return v_todo;", "v_todo.invented := p_endpoint.invented; return v_todo;")
+    )
+    monkeypatch.setattr(module, "DB", db)
+
+
+def work_over_mcp(agent):
+    assert "todo" in agent.call("create_todo", queue="work", title="Work")
+    if not (answer := agent.call("claim_next")).get("empty"):
+        assert "todo" in agent.call("get_todo", id=answer["todo"]["id"])
+        assert agent.call("complete", **lease(answer["todo"]))["todo"]["state"] == "done"
+
+
+def maintain_and_read(db):
+    for source in *(f"{job}()" for job in JOBS), "todos", "attempts", "queues", "diagnose()":
+        db.rows(f"select from {source} limit 1")
+
+
+def test_released_migrations_are_unchanged(last_release):
+    for file in last_release.glob("db/migrations/*.sql"):
+        assert (ROOT / "db/migrations" / file.name).read_text() == file.read_text(), "Add a new migration instead."
+
+
+def test_no_call_fails_during_an_upgrade(
+    postgres, current_run, database_url, connect, admin, start_process, next_release
+):
+    db = connect()
+    idle = IdleTodos(db)
+    _, base_url = start_process(rate_limit=100_000)
+    agent = admin.vend(base_url)
+    sender = agent.create_webhook()
+    with under_load(
+        partial(work_in_sql, connect()),
+        partial(work_in_sql, connect()),
+        partial(maintain_and_read, connect()),
+        partial(work_over_mcp, agent),
+        lambda: sender.deliver().raise_for_status(),
+    ):
+        migrate(database_url)
+
+    idle.check(db)
+    assert db.column("select distinct invented from switchboard_private.todos order by 1") == [0, 7]
+    with current_run.database() as fresh:
+        migrate(postgres.url(fresh))
+        assert dump_schema(postgres, database_url) == dump_schema(postgres, postgres.url(fresh))
