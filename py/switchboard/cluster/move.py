@@ -20,6 +20,7 @@ from psycopg.rows import class_row
 from switchboard.cli.migrate import LOCK_ERRORS, retry, schema_checksum
 from switchboard.cluster.shards import Cluster
 from switchboard.errors import ApiError
+from switchboard.paths import DOCS
 
 # The tables with data of a person, in an order that satisfies their foreign keys.
 TABLES = """
@@ -170,4 +171,4 @@ def has_person(shard: Connection, person: UUID) -> bool:
 
 
 def outdated_proxy() -> ApiError:
-    return ApiError("conflict", "The proxy and the shards disagree about where this person is. See docs/cluster.md.")
+    return ApiError("conflict", f"The proxy and the shards disagree about where this person is. See {DOCS}/cluster.md.")
