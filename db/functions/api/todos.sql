@@ -10,17 +10,22 @@ $$;
 
 
 -- The server handles wait_seconds by calling again, or with a task (tasks.sql).
-create or replace function switchboard_private.op_claim_next(p_request request, p_used_bytes integer default 0)
+create or replace function switchboard_private.op_claim_next(
+    p_request request, p_used_bytes integer default 0, p_after_unblocking boolean default false)
 returns jsonb
 language plpgsql
 as $$
 declare
     v_endpoint endpoints := p_request.endpoint;
     v_queues   text[]    := text_array(p_request.arguments->'queues');
+    v_lease    integer   := (p_request.arguments->'lease_ttl_seconds')::integer;
     v_todo     switchboard.todo;
 begin
-    select * into v_todo from switchboard.claim_next(
-        v_endpoint.slug, (p_request.caller).name, v_queues, (p_request.arguments->'lease_ttl_seconds')::integer);
+    if p_after_unblocking then
+        select * into v_todo from claim_after_unblocking(v_endpoint.slug, (p_request.caller).name, v_queues, v_lease);
+    else
+        select * into v_todo from switchboard.claim_next(v_endpoint.slug, (p_request.caller).name, v_queues, v_lease);
+    end if;
     if found then
         return '{"empty": false}' || claim_answer(p_request, v_todo, max_answer_bytes() - p_used_bytes);
     end if;
@@ -56,18 +61,22 @@ $$;
 
 create or replace function switchboard_private.op_complete(p_request request) returns jsonb
 language plpgsql
+set plan_cache_mode = force_generic_plan
 as $$
 declare
+    v_done   todos;
     v_answer jsonb;
 begin
-    v_answer := finish_call(p_request, switchboard.complete((p_request.endpoint).slug, p_request.id,
-        lock_owner_if_forced(p_request), p_request.arguments->'result', p_request.arguments->>'lease_token'));
+    v_done   := complete_todo(p_request.endpoint, p_request.id, lock_owner_if_forced(p_request),
+                              p_request.arguments->'result', p_request.arguments->>'lease_token');
+    v_answer := finish_call(p_request, as_todo(v_done));
     if p_request.arguments->'claim_next' is distinct from 'true' then
         return v_answer;
     elsif (p_request.caller).role = 'agent' and 'claim_next' <> all ((p_request.endpoint).operations) then
         perform raise_error('forbidden', 'this endpoint may not call claim_next; call complete without it');
     end if;
-    return v_answer || jsonb_build_object('next', op_claim_next(p_request, octet_length(v_answer::text)));
+    return v_answer || jsonb_build_object(
+        'next', op_claim_next(p_request, octet_length(v_answer::text), v_done.dependents is not null));
 end $$;
 
 

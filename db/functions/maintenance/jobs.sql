@@ -97,6 +97,7 @@ end $$;
 create or replace function switchboard_private.run_job(p_job text) returns integer
 language plpgsql
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan
+set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
 as $$
 declare
     v_batch    constant integer := 1000;
@@ -145,4 +146,6 @@ begin
         return run_job(p_job);  -- start the next pass now, so that a caller does not take 0 for "finished"
     end if;
     return v_total;
+exception when lock_not_available then
+    return 0;  -- the run is undone, so the job is still due
 end $$;

@@ -65,8 +65,10 @@ as $$ select case when p_todo.counted_claims < p_todo.claims then p_todo.pending
 
 
 create or replace function switchboard_private.count_running_claims() returns void
-language sql
+language plpgsql
+set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
 as $$
+begin
     with counted as (
         update todos set counted_claims = claims
         where ctid = any (array(
@@ -78,8 +80,10 @@ as $$
             limit 5000))
         returning endpoint_id, queue, attempt, claimed_at, pending_since)
     insert into activity (endpoint_id, amount, queue, attempt, claimed_at, waited_from)
-    select endpoint_id, 1, queue, attempt, claimed_at, pending_since from counted
-$$;
+    select endpoint_id, 1, queue, attempt, claimed_at, pending_since from counted;
+exception when lock_not_available then
+    null;  -- the next run counts them
+end $$;
 
 
 create or replace function switchboard_private.aggregate_activity(p_limit integer) returns integer

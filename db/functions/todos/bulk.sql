@@ -59,6 +59,7 @@ end $$;
 create or replace function switchboard_private.change_todo(p_request request, p_id uuid, p_statuses todo_status[])
 returns boolean
 language plpgsql
+set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
 as $$
 declare
     v_action text    := p_request.arguments->>'action';
@@ -86,6 +87,6 @@ begin
         when 'move'    then perform op_move_todo(v_single);
     end case;
     return true;
-exception when sqlstate 'SB000' then  -- any of our own errors
+exception when sqlstate 'SB000' or lock_not_available then  -- SB000: any of our own errors
     return false;
 end $$;

@@ -96,6 +96,10 @@ begin
             perform find_endpoint(p_endpoint, 'complete');  -- refuses a bound login
         end if;
         v_done := complete_todo(v_endpoint, p_id, p_owner, p_result, p_lease_token);  -- faster than PERFORM
+        if v_done.dependents is not null then
+            return query select * from claim_after_unblocking(p_endpoint, p_owner, p_queues, p_lease_ttl_seconds);
+            return;
+        end if;
     end if;
     v_rows := lock_next(v_endpoint, p_owner, p_queues, 1);
     if cardinality(v_rows) = 1 then

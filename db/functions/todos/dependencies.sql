@@ -3,6 +3,19 @@
 -- Each of them lists it in "dependents", so complete sees in its own row whether anything waits for it. The lock on
 -- that row also decides a race between complete and create_todo. A todo can only name todos that already exist, so
 -- there are no cycles.
+--
+-- Deadlocks. A call waits without a time limit only for something that comes later in this order than all it holds:
+--
+--   1. idempotency keys, by key           create_todos
+--   2. todos without blocked_by, by id    complete and complete_batch, for their own todos
+--   3. todos with blocked_by, by id       unblock_todos; they keep blocked_by until its caller commits
+--
+-- So these waits cannot form a cycle. Other calls wait for one todo while they hold no other, or use SKIP LOCKED.
+-- Two kinds of waits can be out of order. A retry holds its todo and needs the key. And SKIP LOCKED does wait if the
+-- row's holder commits an update while PostgreSQL examines the row, and a third session locks the new version first.
+-- Both give up after a lock_timeout of 100 ms. PostgreSQL sees such a cycle only if another member has already waited
+-- for nearly deadlock_timeout. Plain claims have no such limit: they hold nothing of group 3, not even after a failed
+-- recheck, so unblock_todos never waits for them.
 
 -- p_stored_id differs from p_new_id if a live todo had the same idempotency key. That todo stays as it is.
 create or replace function switchboard_private.add_dependencies(
@@ -36,8 +49,8 @@ begin
 end $$;
 
 
--- Locks those of the todos that are not done. It never waits for one lock while it holds another: complete_batch locks
--- its own todos before their dependents, so locking in id order could deadlock.
+-- Locks those of the todos that are not done. It cannot follow the order above, because a todo may be unblocked at any
+-- moment. Instead, it releases all of them before it waits for one.
 create or replace function switchboard_private.lock_dependencies(p_endpoint endpoints, p_ids uuid[]) returns void
 language plpgsql
 as $$
@@ -47,17 +60,34 @@ begin
     loop
         begin
             perform from todos t where t.id = v_busy_id for no key update;
-            for v_busy_id in select t.id from todos_of_same_person(p_endpoint, p_ids) t where not t.is_done loop
-                perform from todos t where t.id = v_busy_id for no key update skip locked;
-                if not found then
-                    raise object_in_use;
-                end if;
-            end loop;
-            return;
+            v_busy_id := lock_until_busy(p_endpoint, p_ids);
+            exit when v_busy_id is null;
+            raise object_in_use;
         exception when object_in_use then
             null;  -- this has released the locks; the next round first waits for the busy todo
         end;
     end loop;
+end $$;
+
+
+-- Returns the first todo that it cannot lock, or null if it has locked all that are not done.
+create or replace function switchboard_private.lock_until_busy(p_endpoint endpoints, p_ids uuid[]) returns uuid
+language plpgsql
+set lock_timeout = '100ms'
+as $$
+declare
+    v_ids uuid[] := array(select t.id from todos_of_same_person(p_endpoint, p_ids) t where not t.is_done order by t.id);
+    v_id  uuid;
+begin
+    foreach v_id in array v_ids loop
+        perform from todos t where t.id = v_id for no key update skip locked;
+        if not found then
+            return v_id;
+        end if;
+    end loop;
+    return null;
+exception when lock_not_available then
+    return v_id;
 end $$;
 
 
@@ -92,6 +122,25 @@ begin
             perform make_pending(e, array[v_todo.row_id], p_reason => 'unblocked')
             from endpoints e where e.id = v_todo.endpoint_id;
         end if;
+    end loop;
+end $$;
+
+
+-- claim_next for a call that holds the locks of unblock_todos.
+create or replace function switchboard_private.claim_after_unblocking(
+    p_endpoint text, p_owner text, p_queues text[], p_lease_ttl_seconds integer)
+returns setof switchboard.todo
+language plpgsql
+set lock_timeout = '100ms'
+as $$
+begin
+    loop
+        begin
+            return query select * from switchboard.claim_next(p_endpoint, p_owner, p_queues, p_lease_ttl_seconds);
+            return;
+        exception when lock_not_available then
+            null;  -- the next round skips that todo
+        end;
     end loop;
 end $$;
 

@@ -30,6 +30,7 @@ Errors: not_found, conflict (not failed, its idempotency key is in use, or the e
 create or replace function switchboard.retry_failed(p_endpoint text, p_queue text) returns integer
 language plpgsql security definer
 set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'retry');
@@ -48,16 +49,20 @@ begin
         order by d.id);
     perform retry_rows(v_endpoint, v_rows);
     return cardinality(v_rows);
+exception when lock_not_available then
+    perform raise_error('unavailable', 'a dead letter is locked; try again');
+    return null;
 end $$;
 
 comment on function switchboard.retry_failed is
 'Retries the dead letters of a queue and returns how many. It skips those that were discarded, and those whose
 idempotency key is used by a live todo or by a newer dead letter.
-Errors: invalid_argument, forbidden (queue), not_found, conflict.';
+Errors: invalid_argument, forbidden (queue), not_found, conflict, unavailable.';
 
 
 create or replace function switchboard_private.retry_rows(p_endpoint endpoints, p_rows tid[]) returns void
 language plpgsql
+set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
 as $$
 begin
     -- Look first, because the unique index would wait for any open transaction that has changed the live todo.
@@ -69,7 +74,7 @@ begin
     where t.ctid = any (p_rows) and t.blocked_by is not null;
     -- The update has moved the blocked rows, so p_rows now finds only the others.
     perform make_pending(p_endpoint, p_rows, p_reset_attempts => true);
-exception when unique_violation then
+exception when unique_violation or lock_not_available then
     perform raise_error('conflict', 'a live todo has the same idempotency key; retry after it has ended');
 end $$;
 
@@ -152,12 +157,14 @@ as $$ select p_result is not distinct from '{"error": "discarded"}' $$;
 -- Turns up to p_limit todos of a revoked or expired endpoint into dead letters, and returns how many.
 create or replace function switchboard_private.end_live_todos(p_endpoint endpoints, p_limit integer) returns integer
 language plpgsql
+set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
 as $$
 declare
-    v_rows tid[] := array(
+    v_rows tid[];
+begin
+    v_rows := array(
         select t.ctid from todos t where t.endpoint_id = p_endpoint.id and t.due_at is not null
         order by t.status, t.due_at limit p_limit for no key update skip locked);
-begin
     v_rows := v_rows || array(
         select t.ctid from todos t where t.endpoint_id = p_endpoint.id and t.status = 'pending'
         order by t.assignee, t.queue, t.queued_at limit p_limit - cardinality(v_rows) for no key update skip locked);
@@ -165,4 +172,6 @@ begin
     perform make_dead_letters(v_rows, case when p_endpoint.revoked_at is null then 'the endpoint expired'
                                            else 'the endpoint was revoked' end);
     return cardinality(v_rows);
+exception when lock_not_available then
+    return 0;  -- left for the next run of retire_endpoints
 end $$;
