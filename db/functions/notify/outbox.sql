@@ -124,7 +124,9 @@ as $$ select case p_reason when 'test' then 'hook.test' when 'question' then 'to
 create or replace function switchboard_private.may_call_hook(p_hook notify_hooks, p_now timestamptz) returns boolean
 language sql stable
 as $$
-    select coalesce(greatest(p_hook.recent_tries[120] + interval '1 minute', p_hook.disabled_until) <= p_now, true)
+    select (p_hook.disabled_until > p_now
+            or abs(extract(epoch from p_now - p_hook.recent_tries[120])) < 60  -- the clock may have been put back
+           ) is not true
 $$;
 
 
@@ -188,8 +190,13 @@ declare
     v_todo todos;
 begin
     select * into v_todo from todos t where t.endpoint_id = p_endpoint.id and t.id = p_call.todo_id;
-    if p_call.tries >= 3 then
-        perform end_hook_call(p_call, 'failed');
+    if p_call.tries >= 3 then  -- the server did not report the last try
+        update notify_hooks set missed_due_at = coalesce(missed_due_at, v_now + interval '30 seconds')
+        where ctid = (select h.ctid from notify_hooks h
+                      where h.endpoint_id = p_endpoint.id and h.id = p_hook.id for update skip locked);
+        if found then
+            perform end_hook_call(p_call, 'failed');
+        end if;
         return null;
     elsif p_call.reason = 'test' then
         null;  -- always sent

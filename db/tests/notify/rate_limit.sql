@@ -14,3 +14,6 @@ select api('ada', 'test_notify_hook', p_id => :'hook');
 select is(send_hook_calls(), 'test ', 'a test call does not wait');
 select advance_clock('1 second');
 select is(count_calls() + count_calls(), 100, 'each call counts for one minute');
+
+select advance_clock('-2 hours'), add_todos('new');
+select is(count_calls(), 1, 'calls do not count if the clock has since been put back');

@@ -25,3 +25,11 @@ select is(send_hook_calls(), 'created d', 'a successful test enables the hook');
 select add_todos('e'), send_hook_calls('503');
 select expect_json('a new secret does not hide a failure', api('ada', 'rotate_notify_hook', p_id => :'hook'),
     '{"hook": {"status": "failing", "last_error": "503"}}');
+
+select count(*) from claim_next('agent', 'w', p_limit => 100);
+select advance_clock('5 seconds'), send_hook_calls(), send_hook_calls(), add_todos('f');
+select count(*), advance_clock('15 seconds') from take_hook_calls();
+select count(*), advance_clock('15 seconds') from take_hook_calls();
+select count(*), advance_clock('15 seconds') from take_hook_calls();
+select send_hook_calls(), advance_clock('30 seconds');
+select is(send_hook_calls(), 'missed f', 'a call is also missed if the server died during its last try');
