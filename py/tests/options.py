@@ -7,6 +7,7 @@ from servers import PACKAGES
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--postgres", type=int, choices=range(15, 19), default=15, help="the PostgreSQL version")
+    parser.addoption("--minutes", type=float, help="how long each scenario in py/tests/stress runs")
     parser.addoption("--update-expected", action="store_true", help="rewrite the .out files of the isolation specs")
 
 

@@ -3,6 +3,7 @@
 import itertools
 import select
 import socket
+import struct
 import threading
 from contextlib import contextmanager, suppress
 from socketserver import BaseRequestHandler, ThreadingTCPServer
@@ -15,11 +16,17 @@ class Connection(BaseRequestHandler):
         address = proxy.addresses[index]
         family = socket.AF_UNIX if isinstance(address, str) else socket.AF_INET
         with suppress(OSError), socket.socket(family) as server:
+            client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             server.connect(address)
             while True:
                 source = select.select([client, server], [], [])[0][0]
                 data = source.recv(65536)
-                if not data or (source is server and proxy.intercept(index, data)):
+                if not data:
+                    return
+                intercept = proxy.intercept if source is server else proxy.intercept_request
+                if intercept(index, data):
+                    client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # sends a reset
+                    client.close()
                     return
                 (client if source is server else server).sendall(data)
 
@@ -35,7 +42,8 @@ class Proxy(ThreadingTCPServer):
         self.port = self.server_address[1]
         self.addresses = addresses
         self.turns = itertools.count()
-        self.intercept = lambda index, answer: False  # True closes the connection instead of passing the answer on.
+        self.intercept = lambda index, answer: False  # True resets the connection instead of passing the answer on.
+        self.intercept_request = lambda index, request: False
 
 
 @contextmanager

@@ -44,10 +44,10 @@ class Admin:
     def column(self, query, *parameters):
         return [row[0] for row in self.connection.execute(query, parameters or None)]
 
-    def vend(self, base_url, slug="agent", tools=TOOLS, channels=False):
+    def vend(self, base_url, slug="agent", tools=TOOLS, channels=False, queues=("work",)):
         self.column("select switchboard.create_human(%s)", f"owner-of-{slug}")
-        query = "select credential from switchboard.vend_endpoint(%s, %s, '{work}', %s, p_channels => %s)"
-        [credential] = self.column(query, f"owner-of-{slug}", slug, tools, channels)
+        query = "select credential from switchboard.vend_endpoint(%s, %s, %s, %s, p_channels => %s)"
+        [credential] = self.column(query, f"owner-of-{slug}", slug, list(queues), tools, channels)
         return Agent(f"{base_url}/mcp/{slug}", credential)
 
     def create_todo(self, title="A todo", payload=None, slug="agent"):

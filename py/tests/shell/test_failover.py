@@ -1,13 +1,13 @@
 """Two server processes share one address, and are killed with SIGKILL while clients work.
 
 A kill at a random time rarely falls between a commit and its answer. So the proxy waits for a given kind of answer,
-kills the server that sent it, and discards it.
+kills the server that sent it, and discards it. stress/test_delays.py does the same under load.
 """
 
 import json
 import threading
-import time
 from concurrent.futures import Future
+from contextlib import suppress
 from urllib.parse import urljoin, urlsplit
 
 import httpx2
@@ -19,16 +19,12 @@ from shell.support import lease, wait_until
 # Text by which the proxy recognizes an answer.
 DELIVERY, CLAIM, COMPLETION = b'"verified":true', b'"empty":false', b'"state":"done"'
 
-LEASE_SECONDS = 8
-LATE_SECONDS = 3  # Less than a lease, and less than the interval at which a waiting claim polls.
-
 
 class Cluster:
     def __init__(self, proxy, start_process, log):
         self.url = f"http://127.0.0.1:{proxy.port}"
         self.proxy, self.start_process, self.log = proxy, start_process, log
         self.processes = {}
-        self.killed_at = []
         self.planned_kill = None
         self.lock = threading.Lock()
         proxy.intercept = self.intercept
@@ -55,7 +51,6 @@ class Cluster:
         process = self.processes.pop(index)
         process.kill()
         process.wait()
-        self.killed_at.append(time.time())
         answer = json.loads(data.rpartition(b"\r\n\r\n")[2])
         lost_answer.set_result(answer["result"]["structuredContent"] if "result" in answer else answer)
         return True
@@ -68,43 +63,31 @@ class Clients:
         self.agent = agent
         self.sender = agent.create_webhook(dedupe_hours=1)  # A delivery may be repeated after its todo is done.
         self.sender.url = urljoin(agent.url, urlsplit(self.sender.url).path)
-        self.sent_at = {}
+        self.sent = []
         self.worked_on = []
-        self.failures = []
 
     def repeat(self, request):
         def attempt():
-            try:
+            with suppress(httpx2.TransportError):
                 return request()
-            except httpx2.TransportError as error:
-                self.failures.append(error)
 
         return wait_until(attempt)
 
     def deliver(self):
-        now = time.time()
-        response = self.repeat(lambda: self.sender.deliver(delivery_id=f"d{len(self.sent_at)}"))
+        response = self.repeat(lambda: self.sender.deliver(delivery_id=f"d{len(self.sent)}"))
         [todo] = response.raise_for_status().json()["todos"]
-        self.sent_at[todo["id"]] = now
+        self.sent.append(todo["id"])
         return todo["id"]
 
-    def work(self, **arguments):
+    def work(self):
         """Claim and complete one todo, and return its id, or None if no todo is ready."""
-        answer = self.repeat(lambda: self.agent.call("claim_next", **arguments))
+        answer = self.repeat(lambda: self.agent.call("claim_next"))
         if answer["empty"]:
             return None
         todo = answer["todo"]
         self.worked_on.append(todo["id"])
         assert self.repeat(lambda: self.agent.call("complete", **lease(todo)))["todo"]["state"] == "done"
         return todo["id"]
-
-    def keep_delivering(self, stop):
-        while not stop.wait(0.1):
-            self.deliver()
-
-    def keep_working(self, stop):
-        while not stop.is_set():
-            self.work(wait_seconds=10, lease_ttl_seconds=LEASE_SECONDS)
 
 
 @pytest.fixture
@@ -129,8 +112,8 @@ def attempts(admin, outcome):
 
 
 def assert_each_todo_was_done_once(admin, clients):
-    assert admin.states() == ["done"] * len(clients.sent_at)
-    assert sorted(clients.worked_on) == sorted(attempts(admin, "done")) == sorted(clients.sent_at)
+    assert admin.states() == ["done"] * len(clients.sent)
+    assert sorted(clients.worked_on) == sorted(attempts(admin, "done")) == sorted(clients.sent)
 
 
 @pytest.mark.slow
@@ -155,67 +138,3 @@ def test_only_a_lost_claim_waits_for_its_lease(admin, cluster, clients):
     assert clients.work() == second
     assert attempts(admin, "expired") == [second]
     assert_each_todo_was_done_once(admin, clients)
-
-
-def kill_every_ten_seconds(cluster, kinds):
-    """Return the ids of the todos whose claims were discarded."""
-    start, lost_claims = time.monotonic(), []
-    for number, kind in enumerate(kinds, 1):
-        time.sleep(max(0, start + 10 * number - time.monotonic()))
-        answer = cluster.kill_at_next(kind).result(10)
-        if kind == CLAIM:
-            lost_claims.append(answer["todo"]["id"])
-        cluster.start_missing_servers()
-    return lost_claims
-
-
-def measure_delays(admin, clients):
-    """Return the seconds from the end of each lease to the next claim, and from sending to done for other todos."""
-    query = """
-        select todo_id::text, date_part('epoch', ended_at),
-               date_part('epoch', claimed_at - lag(claimed_at) over (partition by todo_id order by number)), outcome
-        from switchboard.attempts"""
-    after_lease, others = [], []
-    for todo_id, ended_at, since_last_claim, outcome in admin.connection.execute(query):
-        if since_last_claim is not None:
-            after_lease.append(since_last_claim - LEASE_SECONDS)
-        elif outcome == "done":
-            others.append(ended_at - clients.sent_at[todo_id])
-    return after_lease, others
-
-
-@pytest.mark.stress
-@pytest.mark.timeout(300)
-def test_a_server_is_killed_every_ten_seconds(admin, cluster, clients, threads):
-    kinds = [CLAIM, DELIVERY, COMPLETION] * 3
-    stop_sender, stop_workers = threading.Event(), threading.Event()
-    sender = threads.submit(clients.keep_delivering, stop_sender)
-    workers = [threads.submit(clients.keep_working, stop_workers) for _ in range(4)]
-    try:
-        lost_claims = kill_every_ten_seconds(cluster, kinds)
-        wait_until(lambda: "claimed" not in admin.states())  # The last kill may have lost a claim as well.
-        stop_sender.set()
-        sender.result()
-        wait_until(lambda: set(admin.states()) == {"done"})
-    finally:
-        stop_sender.set()
-        stop_workers.set()
-        for client in [sender, *workers]:
-            client.result()
-
-    after_lease, others = measure_delays(admin, clients)
-    interval = (cluster.killed_at[-1] - cluster.killed_at[0]) / (len(kinds) - 1)
-    print(f"{len(kinds)} kills, one every {interval:.1f} s")
-    print(f"{len(clients.sent_at)} todos, {len(clients.failures)} repeated requests")
-    print(f"{len(after_lease)} lost claims came back at most {max(after_lease):.2f} s after their lease")
-    print(f"Every other todo was done within {max(others):.2f} s")
-    assert len(clients.sent_at) > 300
-    assert_each_todo_was_done_once(admin, clients)
-    assert set(lost_claims) <= set(attempts(admin, "expired"))
-    # A kill can also lose the claims of other workers. No claim may be lost at any other time.
-    query = "select date_part('epoch', claimed_at) from switchboard.attempts where outcome <> 'done'"
-    for claimed_at in admin.column(query):
-        assert any(abs(killed_at - claimed_at) < LATE_SECONDS for killed_at in cluster.killed_at)
-    assert 0 <= min(after_lease) <= max(after_lease) < LATE_SECONDS
-    assert max(others) < LATE_SECONDS
-    assert interval < 11, "The servers restarted too slowly. Run this test on an idle machine."

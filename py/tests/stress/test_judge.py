@@ -1,0 +1,40 @@
+"""The judge can fail: each test breaks one SQL function for a while, and expects the violation to be counted."""
+
+import time
+
+import pytest
+
+pytestmark = [pytest.mark.stress, pytest.mark.timeout(400)]
+
+DEFECTS = {  # the violation, the function, a part of its text, and the replacement
+    "todos are not stored": (
+        "lost",
+        "find_or_insert_todo",
+        "return v_result;",
+        "delete from todos where id = p_todo.id and random() < 0.2; return v_result;",
+    ),
+    "leases end early": (
+        "two holders at a time",
+        "lock_next",
+        "begin",
+        """begin perform move_due_rows(p_endpoint, array(
+            select ctid from todos where status = 'claimed' and claims = 1 for update skip locked));""",
+    ),
+    "lease tokens are ignored": ("stale completion accepted", "is_claimed_by", "nullif(p_lease_token, '')", "null"),
+    "one more in flight": ("over budget", "read_budget", "count(*)", "count(*) - 1"),
+    "one more in a window": ("over budget", "read_window", "select w.used", "select w.used - 1"),
+}
+
+
+@pytest.mark.parametrize("defect", DEFECTS)
+def test_a_defect_is_counted(system, defect):
+    violation, function, text, replacement = DEFECTS[defect]
+    system.load.behaviors["hang"] *= 3
+    system.start()
+    [definition] = system.postgres.column(f"select pg_get_functiondef('switchboard_private.{function}'::regproc)")
+    assert text in definition
+    definition = f"set search_path = switchboard_private; {definition}"
+    system.postgres.column(definition.replace(text, replacement, 1))
+    time.sleep(15)
+    system.postgres.column(definition)
+    assert system.finish().violations()[violation]
