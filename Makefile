@@ -36,8 +36,8 @@ test: lint ## Lint, run all tests on PostgreSQL 15, and the database tests on 18
 	$(PYTEST)
 	$(PYTEST) --postgres 18 --ignore py/tests/shell
 
-stress: $(DEV) ## Run the long tests: real agents, more drivers, killed servers, Docker
-	$(PY) -m pytest -m stress $(ARGS)
+stress: $(DEV) ## Run the long tests: faults under load, real agents, Docker; to shorten them, add ARGS=--minutes=1
+	$(PY) -m pytest -m stress -raP $(ARGS)
 
 bench: $(RUN) $(PEERS) ## Compare the speed with pgmq and Procrastinate; for options, add ARGS=--help
 	@PYTHONPATH=py/tests exec $(PY) -m bench $(ARGS)

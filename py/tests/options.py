@@ -13,6 +13,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "postgres15: needs an extension that the embedded PostgreSQL 18 lacks")
+    config.addinivalue_line("markers", "long: a stress scenario that runs for 20 minutes")
     if missing := [package for package, file in PACKAGES.items() if not file.exists()]:
         raise pytest.UsageError(f"The tests need more packages. On Debian 12: apt-get install {' '.join(missing)}")
 

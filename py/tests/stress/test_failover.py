@@ -52,6 +52,7 @@ class Replication:
         self.create_replica()
 
 
+@pytest.mark.long
 def test_synchronous_failover(system):
     replication = Replication(system, "sync")
     system.start()

@@ -43,6 +43,7 @@ def kill_everything(system):
     kill_some(system, list(system.processes), len(system.processes))
 
 
+@pytest.mark.long
 def test_sigkill(system):
     postgres = system.postgres
     faults = {

@@ -21,6 +21,7 @@ def disturb(proxy, kind, seconds=None):
         wait_until(lambda: fault.hits, 120)
 
 
+@pytest.mark.long
 def test_network_faults(system):
     from_clients, from_servers = system.add_proxy(system.postgres.socket), system.add_proxy(system.postgres.socket)
     system.url_for_clients = f"postgresql://127.0.0.1:{from_clients.port}/postgres"
