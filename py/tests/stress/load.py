@@ -71,11 +71,18 @@ def work(client):
             time.sleep(random.uniform(0.1, 0.6))
 
 
+def working_seconds(todo):
+    if todo["attempt"] > 1:
+        return 0.7  # so that the previous worker often returns during this attempt
+    if todo["queue"] == "in-flight" and not FINISH.exists():
+        return 0.3  # so that workers often compete for the last place
+    return random.uniform(0, 0.05)
+
+
 def handle(client, todo, behavior):
     seconds = client.load.lease_seconds
     result = {"by": todo["lease_token"]}
-    # A later attempt takes longer, so that the previous worker often returns while it runs.
-    time.sleep(random.uniform(0, 0.05) if todo["attempt"] == 1 else 0.7)
+    time.sleep(working_seconds(todo))
     match behavior:
         case "fail":
             client.call("fail", **lease(todo), result=result, retry=todo["attempt"] == 1 and random.random() < 0.8)

@@ -170,7 +170,7 @@ class System:
         examples = [f"{kind}: {text}" for kind, found in judge.violations().items() for text in found[:5]]
         assert not examples, "\n".join([*examples, f"The journals and logs are in {self.folder}."])
         assert all(judge.coverage().values()) or not full_coverage, "A check had nothing to check. Run for longer."
-        assert not self.postgres.count_in_log("deadlock detected")
+        assert not [log for log in self.folder.glob("*.log") if "deadlock detected" in log.read_text()]
         secrets = [KEY, self.load.credential, self.load.hook_secret, *(s for _, s in self.load.webhooks.values())]
         for server in map(self.processes.get, SERVERS):
             assert not [text for text in ["Traceback", *secrets] if server.count_in_log(text)], f"See {server.log}."

@@ -56,7 +56,7 @@ def test_clock_changes(system):
     database, servers = Clock(system.postgres.folder / "clock"), Clock(system.folder / "clock")
     system.postgres.options["env"], system.server_environment = database.environment, servers.environment
     system.steady_clock = False
-    system.load.queues["hook"] *= 2  # so that the hook's rate limit has its 120 calls to look back on
+    system.load.queues["hook"] *= 2  # so that the hook has had 120 calls, its limit, when the clock is put back
     faults = {}
     for seconds in 20, -20, 2 * HOUR, -2 * HOUR, -25 * HOUR, 25 * HOUR:
         faults[f"database {seconds:+} s"] = partial(move_database_clock, system, database, seconds)

@@ -26,6 +26,7 @@ def move_to_small_disk(system, name):
 @pytest.mark.parametrize(("folder", "outcome"), [("base", "unavailable"), ("pg_wal", "disconnected")])
 def test_full_disk(system, folder, outcome):
     disk, postgres = move_to_small_disk(system, folder), system.postgres
+    filler = disk / "filler"
 
     def fill():
         errors, new_calls = postgres.count_in_log("No space left"), system.journals.follow()
@@ -37,7 +38,6 @@ def test_full_disk(system, folder, outcome):
         filler.unlink()
         postgres.ensure_running()
 
-    filler = disk / "filler"
     system.start()
     system.repeat({"full disk": fill}, minutes=1, every=20)
     system.check()

@@ -30,11 +30,12 @@ DEFECTS = {  # the violation, the function, a part of its text, and the replacem
 def test_a_defect_is_counted(system, defect):
     violation, function, text, replacement = DEFECTS[defect]
     system.load.behaviors["hang"] *= 3
+    system.load.queues["in-flight"] *= 2
     system.start()
     [definition] = system.postgres.column(f"select pg_get_functiondef('switchboard_private.{function}'::regproc)")
     assert text in definition
     definition = f"set search_path = switchboard_private; {definition}"
     system.postgres.column(definition.replace(text, replacement, 1))
-    time.sleep(15)
+    time.sleep(20)
     system.postgres.column(definition)
     assert system.finish().violations()[violation]
