@@ -35,8 +35,9 @@ def init_command(shard: str, url: str, as_json: bool) -> None:
 @cluster_group.command("add", epilog="Example: switchboard cluster add two postgresql://db2.example.com/switchboard")
 @click.argument("shard")
 @click.argument("url")
+@click.option("--keep", nargs=2, multiple=True, metavar="PERSON SHARD", help="If a person is on two shards, use this.")
 @json_option
-def add_command(shard: str, url: str, as_json: bool) -> None:
+def add_command(shard: str, url: str, keep: list[tuple[str, str]], as_json: bool) -> None:
     """Add a shard, or change its address.
 
     SHARD is a name that you choose. URL is an empty or existing Switchboard database, without a login.
@@ -44,7 +45,7 @@ def add_command(shard: str, url: str, as_json: bool) -> None:
     from switchboard.cluster.shards import add_shard, open_cluster
 
     with report_errors(), open_cluster(proxy_url()) as cluster:
-        add_shard(cluster, shard, url)
+        add_shard(cluster, shard, url, dict(keep))
     print_shards(as_json)
 
 
@@ -70,8 +71,16 @@ def list_command(as_json: bool) -> None:
 @cluster_group.command("move", epilog="Example: switchboard cluster move ada two")
 @click.argument("person")
 @click.argument("shard")
+@click.option(
+    "--max-pause",
+    type=click.IntRange(1, 3600),
+    default=30,
+    show_default=True,
+    metavar="SECONDS",
+    help="Give up if the person's calls are paused for longer.",
+)
 @json_option
-def move_command(person: str, shard: str, as_json: bool) -> None:
+def move_command(person: str, shard: str, max_pause: int, as_json: bool) -> None:
     """Move a person with their endpoints and todos to a shard.
 
     Their agents keep working, and leases stay valid. If the move is interrupted, run it again.
@@ -80,7 +89,7 @@ def move_command(person: str, shard: str, as_json: bool) -> None:
     from switchboard.cluster.shards import open_cluster
 
     with report_errors(), open_cluster(proxy_url()) as cluster:
-        paused_seconds = move_person(cluster, person, shard)
+        paused_seconds = move_person(cluster, person, shard, max_pause)
     if as_json:
         print_json({"moved": paused_seconds is not None, "paused_seconds": paused_seconds or 0})
     elif paused_seconds is None:

@@ -10,15 +10,17 @@ Only step 4 decides where calls go. An interruption therefore loses nothing. At 
 the next move of this person deletes.
 """
 
+import select
 import time
 from dataclasses import dataclass
 from uuid import UUID
 
-from psycopg import Connection
+from psycopg import Connection, errors
 from psycopg.rows import class_row
 
-from switchboard.cli.migrate import LOCK_ERRORS, retry, schema_checksum
-from switchboard.cluster.shards import Cluster
+from switchboard.cli.migrate import LOCK_ERRORS, retry
+from switchboard.cluster.shards import Cluster, check_version
+from switchboard.database import describe
 from switchboard.errors import ApiError
 from switchboard.paths import DOCS
 
@@ -36,10 +38,8 @@ TABLES = """
     group by c.relname having c.relname = 'humans' or bool_or(a.attname in ('human_id', 'endpoint_id'))
     order by array_position('{humans, identities, endpoints}', c.relname), c.relname"""
 LARGE_TABLES = {"todos", "attempts", "events", "outbox", "queue_statistics"}  # each has a key and no foreign key
-RECORD_MOVE = """
-    insert into moves values (%s, %s, %s, clock_timestamp())
-    on conflict (human_id) do update
-    set shard = excluded.shard, copy_on = excluded.copy_on, changed_at = excluded.changed_at"""
+# Waits for an earlier move that has lost its connection to the proxy, but can still commit on this shard.
+LOCK_SHARD = "lock table switchboard_migrations.migration_lock in exclusive mode"
 
 
 @dataclass(frozen=True)
@@ -59,40 +59,54 @@ class Table:
         return f"{self.name} where endpoint_id = any ('{ids}')"
 
 
-def move_person(cluster: Cluster, name: str, target_name: str) -> float | None:
+def move_person(cluster: Cluster, name: str, target_name: str, max_pause: int = 30) -> float | None:
     """Return for how many seconds the person's calls had to wait, or None if the person was already there."""
     query = "select human_id, route('person', %(name)s) from ask_shards('person', %(name)s)"
     [(person, source_name)] = cluster.proxy.execute(query, {"name": name})
     if person is None:
         raise ApiError("not_found", "No person has this name. See `switchboard cluster list`.")
-    delete_unused_copy(cluster, person)
-    if source_name == target_name:
-        return None
+    try:
+        delete_unused_copy(cluster, person)
+        if source_name == target_name:
+            return None
+        paused_seconds = copy_and_switch(cluster, person, source_name, target_name, max_pause)
+        delete_unused_copy(cluster, person)
+        return paused_seconds
+    except errors.Error as error:
+        raise ApiError("unavailable", f"The move is not finished: {explain(error)}. Run it again.") from None
 
+
+def explain(error: errors.Error) -> str:
+    if isinstance(error, errors.LockNotAvailable):
+        return "an open transaction blocks it"
+    if isinstance(error, errors.IdleInTransactionSessionTimeout):
+        return "the pause was longer than --max-pause"
+    return describe(error) if error.sqlstate else str(error).splitlines()[0]  # a server's message may quote a row
+
+
+def copy_and_switch(cluster: Cluster, person: UUID, source_name: str, target_name: str, max_pause: int) -> float:
     with cluster.connect_to(source_name) as source, cluster.connect_to(target_name) as target:
+        target.execute(f"begin; {LOCK_SHARD}")
         check_shards(source, target, person)
-        cluster.proxy.execute(RECORD_MOVE, [person, source_name, target_name])
         source.execute("set default_transaction_isolation = 'repeatable read'")  # maintenance continues there
-        target.execute("begin")
         with source.transaction():
             copy_large_tables(source, target, person)
+        cluster.record_move(person, source_name, copy_on=target_name)
         with cluster.proxy.transaction():
+            # The proxy ends the pause by itself if this process or a shard stops responding.
+            cluster.proxy.execute(f"set local idle_in_transaction_session_timeout = '{max_pause}s'")
             retry(lambda: lock_person(cluster.proxy, person), LOCK_ERRORS)
             locked_at = time.monotonic()
             with source.transaction():
                 copy_remaining_rows(source, target, person)
+            cluster.record_move(person, target_name, copy_on=source_name)  # takes effect when the proxy commits
             target.execute("commit")
-            cluster.proxy.execute(RECORD_MOVE, [person, target_name, source_name])
-        paused_seconds = time.monotonic() - locked_at
-    delete_unused_copy(cluster, person)
-    return paused_seconds
+        return time.monotonic() - locked_at
 
 
 def check_shards(source: Connection, target: Connection, person: UUID) -> None:
-    for shard in source, target:
-        [(checksum,)] = shard.execute("select obj_description('switchboard_migrations'::regnamespace)")
-        if checksum != schema_checksum():
-            raise ApiError("conflict", "A shard has another version of Switchboard. Run `switchboard migrate`.")
+    check_version(source)
+    check_version(target)
     if not has_person(source, person) or has_person(target, person):
         raise outdated_proxy()
     query = "select b.login from bound_logins b join endpoints e on e.id = b.endpoint_id where e.human_id = %s"
@@ -141,6 +155,8 @@ def copy(source: Connection, query: str, target: Connection, table: str) -> None
     ):
         for row in reader:
             writer.write(row)
+            while target.pgconn.flush():  # otherwise, rows pile up in memory if the target is the slower shard
+                select.select([], [target], [])
 
 
 def delete_unused_copy(cluster: Cluster, person: UUID) -> None:
@@ -151,13 +167,17 @@ def delete_unused_copy(cluster: Cluster, person: UUID) -> None:
     with cluster.connect_to(used_name) as used, cluster.connect_to(unused_name) as unused:
         if not has_person(used, person):
             raise outdated_proxy()
-        retry(lambda: delete_person(unused, person), LOCK_ERRORS)
-    cluster.proxy.execute(RECORD_MOVE, [person, used_name, None])
+        retry(lambda: delete_person(cluster.proxy, unused, person), (errors.DeadlockDetected,))
+    cluster.record_move(person, used_name, copy_on=None)
 
 
-def delete_person(shard: Connection, person: UUID) -> None:
+def delete_person(proxy: Connection, shard: Connection, person: UUID) -> None:
     with shard.transaction():
+        shard.execute("set local idle_in_transaction_session_timeout = '30s'")  # maintenance is waiting
+        shard.execute(LOCK_SHARD)
         shard.execute("select from maintenance_jobs for update")  # a running job could add rows for this person
+        # If this fails, the lock of open_cluster is lost, and another command may have moved the person back here.
+        proxy.execute("select")
         for table in reversed(read_tables(shard)):
             shard.execute(f"delete from {table.rows_of(person, shard)}")
 

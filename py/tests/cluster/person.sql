@@ -1,0 +1,27 @@
+-- Gives the owner of an endpoint rows in every table. Runs on their shard, as a string.Template.
+
+select bind_login('$slug', '$login');
+select run('add_identity', '{"human": "$person", "issuer": "https://example.com", "account": "$person"}');
+select sign_in(null, 'https://example.com', '$person');
+select run('create_notify_hook', '{"endpoint": "$slug", "url": "https://example.com/hook"}', '\x00ff');
+select receive_delivery(token, convert_to('{"text": "a\tb\\ ü"}', 'UTF8'), '{}'), refuse_delivery(token, 'invalid_signature')
+from run('create_webhook', '{"endpoint": "$slug", "queue": "inbox", "source_type": "open"}') webhook,
+     split_part(webhook->>'path', '/', -1) token;
+
+select set_admission_policy('$slug', 'inbox', '{"max_claims_per_window": 3, "window": {"period": "day", "tz": "UTC"}}');
+select create_todo('$slug', 'inbox', 'Todo ' || n, '{"n": 1e400}', 'key-' || n) from generate_series(1, 5) n;
+select fail('$slug', id, 'worker') from claim_next('$slug', 'worker');
+select complete('$slug', id, 'worker') from claim_next('$slug', 'worker');
+select aggregate_statistics(), refresh_scan_hints();
+select create_todo('$slug', 'reviews', 'Not counted yet', '{}', 'reused');
+
+-- These rows would need time to pass, or a running server.
+set search_path = switchboard_private;
+create temp view endpoint as select id from endpoints where slug = '$slug';
+insert into deferred_queues select id, 'other' from endpoint;
+insert into doorbell_rings select id, id, 0, 1, now() from endpoint;
+insert into doorbell_streams select id, id, '{1}', now() from endpoint;
+insert into loop_checks select id, 'other', now(), 1 from endpoint;
+insert into queue_counts select id, 'done', 'other', 1, now() from endpoint;
+insert into queue_stall_nudges select id, 'other', 1, now() from endpoint;
+insert into tasks select id, id, 'working', '{}', null, now(), now(), null, 'infinity', 'infinity' from endpoint;
