@@ -10,7 +10,6 @@ Only step 4 decides where calls go. An interruption therefore loses nothing. At 
 the next move of this person deletes.
 """
 
-import select
 import time
 from dataclasses import dataclass
 from uuid import UUID
@@ -155,8 +154,6 @@ def copy(source: Connection, query: str, target: Connection, table: str) -> None
     ):
         for row in reader:
             writer.write(row)
-            while target.pgconn.flush():  # otherwise, rows pile up in memory if the target is the slower shard
-                select.select([], [target], [])
 
 
 def delete_unused_copy(cluster: Cluster, person: UUID) -> None:

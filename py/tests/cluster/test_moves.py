@@ -148,7 +148,8 @@ def test_a_second_command_waits_for_the_first(cluster):
     with ThreadPoolExecutor() as threads, held_move(cluster, "first copy") as first:
         second = threads.submit(move, cluster, "ada", "s3")
         wait_for_lock(cluster, "proxy")
-    assert first.result() and second.result()
+    assert first.result()
+    assert second.result()
     assert people(cluster) == {"s3": ["ada"]}
 
 

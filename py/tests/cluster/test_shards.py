@@ -91,7 +91,8 @@ def test_refused_commands_say_why_and_change_nothing(cluster):
         "remove s4": "No shard",
     }.items():
         output = run(cluster, f"cluster {line}", status=1)
-        assert reason in output and "SECRET" not in output
+        assert reason in output
+        assert "SECRET" not in output
     assert "not a proxy" in run(cluster, "cluster list", status=1, on="s1")
     administrator = cluster.create_login("switchboard_admin")
     assert "superuser" in run(cluster, "cluster remove s2", status=1, user=administrator)
