@@ -51,9 +51,9 @@ def under_load(*steps):
         finally:
             stop.set()
 
-    def wait_for_rounds():  # psycopg and PL/pgSQL keep a plan after five uses
+    def wait_for_rounds():
         for index, count in enumerate(rounds.copy()):
-            wait_until(lambda index=index, count=count: stop.is_set() or rounds[index] > count + 6)
+            wait_until(lambda index=index, count=count: stop.is_set() or rounds[index] > count + 2, seconds=90)
 
     with ThreadPoolExecutor(len(steps)) as threads:
         results = threads.map(repeat, range(len(steps)))

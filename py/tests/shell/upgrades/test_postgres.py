@@ -14,7 +14,7 @@ from shell.support import Admin, environment
 from shell.upgrades.support import IdleTodos, documented_commands, dump_schema, under_load, work_in_sql
 from switchboard.cli.migrate import migrate
 
-pytestmark = pytest.mark.stress
+pytestmark = [pytest.mark.stress, pytest.mark.timeout(600)]
 
 CREATE_LOGIN = "create role worker login in role switchboard_worker"
 

@@ -85,6 +85,7 @@ def test_released_migrations_are_unchanged(last_release):
         assert (ROOT / "db/migrations" / file.name).read_text() == file.read_text(), "Add a new migration instead."
 
 
+@pytest.mark.timeout(300)  # on a busy machine, migrate may have to retry
 def test_no_call_fails_during_an_upgrade(
     postgres, current_run, database_url, connect, admin, start_process, next_release
 ):
