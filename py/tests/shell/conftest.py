@@ -77,7 +77,7 @@ def start_process(server_settings, tmp_path):
             process = subprocess.Popen(command, env=environment(**server_settings | changes), stdout=file, stderr=file)
         cleanup.enter_context(process)
         cleanup.callback(process.kill)
-        return process, wait_until(lambda: re.search(r"Serving (\S+:\d+)\D", log.read_text()))[1]
+        return process, wait_until(lambda: re.search(r"Serving (\S+:\d+)\D", log.read_text()), seconds=90)[1]
 
     with ExitStack() as cleanup:
         yield start
