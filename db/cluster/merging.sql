@@ -12,6 +12,9 @@ declare
     v_items    jsonb[];
     v_name     text;
 begin
+    if p_answers[1] ? 'problems' then
+        return merge_problems(p_answers, v_limit);
+    end if;
     for v_name in select jsonb_object_keys(p_answers[1] - 'next_before') loop
         if jsonb_typeof(p_answers[1]->v_name) = 'number' then
             v_merged[v_name] := (select to_jsonb(sum((answer->v_name)::numeric)) from unnest(p_answers) answer);
@@ -37,6 +40,20 @@ begin
     end loop;
     return v_merged;
 end $$;
+
+
+-- Each shard reports its own late maintenance. Only the oldest of these reports is kept.
+create or replace function switchboard_private.merge_problems(p_answers jsonb[], p_limit integer) returns jsonb
+language sql
+as $$
+    with problems as (select jsonb_array_elements(answer->'problems') as problem from unnest(p_answers) answer),
+         repeated as (select problem from problems where problem->>'kind' = 'maintenance_late'
+                      order by problem->'since' offset 1)
+    select jsonb_build_object(
+        'total', sum((answer->'total')::integer) - (select count(*) from repeated),
+        'problems', rank_problems(array(table problems except all table repeated), p_limit))
+    from unnest(p_answers) answer
+$$;
 
 
 create or replace function switchboard_private.sort_field(p_list text) returns text
@@ -123,17 +140,27 @@ as $$
 $$;
 
 
--- Unlike the other views, this one works while a shard is down, because /readyz reads it.
+create or replace function switchboard_private.sees_all() returns boolean
+language sql stable
+return pg_has_role(session_user, 'switchboard_app', 'member')
+    or pg_has_role(session_user, 'switchboard_readonly', 'member');
+
+
+-- Unlike the other views, this one works as long as any shard is up, because /readyz reads it.
 create or replace function switchboard_private.merged_jobs()
 returns table (name text, last_run_at timestamptz, late boolean)
-language sql security definer
-set search_path = switchboard_private, pg_temp
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp set client_min_messages = warning
 as $$
-    select j.name, min(j.last_run_at), bool_or(j.late) from reachable_shards() shard, jobs_on(shard) j group by j.name
-$$;
+begin
+    return query
+    select j.name, min(j.last_run_at), bool_or(j.late) from reachable_shards() shard, jobs_on(shard) j group by j.name;
+    if not found then
+        perform raise_unreachable();
+    end if;
+end $$;
 
 create or replace view switchboard.jobs as select * from merged_jobs();
-grant select on switchboard.jobs to switchboard_app, switchboard_readonly, switchboard_worker;
 
 create or replace view switchboard.shards as select name, address from shards;
 comment on view switchboard.shards is 'One row per shard. To get notifications, LISTEN on each of them.';

@@ -18,6 +18,17 @@ begin
     perform tests.set_clock(switchboard_private.now() + p_interval);
 end $$;
 
+-- From now on, two seconds pass with each look at the clock.
+create function tests.speed_up_clock() returns void
+language plpgsql
+as $body$
+begin
+    create sequence tests.looks;
+    grant usage on tests.looks to public;
+    create or replace function switchboard_private.now() returns timestamptz language sql
+    as $$ select timestamptz '2030-02-01Z' + nextval('tests.looks') * interval '2 seconds' $$;
+end $body$;
+
 -- Creates an endpoint, and its owner if necessary. Returns the credential.
 create function tests.create_endpoint(p_slug text, p_queues text[] = '{inbox}', p_human text = 'ada') returns text
 language plpgsql security definer

@@ -6,9 +6,7 @@ language plpgsql
 set plan_cache_mode = force_generic_plan set enable_bitmapscan = off
 as $$
 declare
-    v_now     timestamptz     := switchboard_private.now();
-    v_ranking constant text[] := '{question, maintenance_late, stalled, admission_unavailable, loop, long_claim,
-        dead_letters, blocked, hook_failing, deliveries_refused, window_exhausted, backlog, quarantine, paused}';
+    v_now timestamptz := switchboard_private.now();
 begin
     return (
         with problems (problem) as (
@@ -20,13 +18,10 @@ begin
             from endpoints e, lateral (
                 select todo_problems(e, v_now) union all select queue_problems(e, v_now) union all
                 select dead_letter_problems(e, v_now) union all select hook_and_webhook_problems(e, v_now)) p (problem)
-            where e.id = any (p_request.endpoint_ids) and e.active_until > v_now
-        ), ranked as (
-            select problem, array_position(v_ranking, problem->>'kind') as rank,
-                   row_number() over (partition by problem->'kind' order by problem->'since', problem) as number
-            from problems where not p_request.arguments ? 'queue' or problem->'queue' = p_request.arguments->'queue')
-        select jsonb_build_object('total', (select count(*) from ranked), 'problems', array(
-            select jsonb_strip_nulls(problem) from ranked where number <= page_size(p_request) order by rank, number)));
+            where e.id = any (p_request.endpoint_ids) and e.active_until > v_now)
+        select jsonb_build_object('total', count(*),
+                                  'problems', rank_problems(array_agg(problem), page_size(p_request)))
+        from problems where not p_request.arguments ? 'queue' or problem->'queue' = p_request.arguments->'queue');
 end $$;
 
 

@@ -66,3 +66,8 @@ from unnest('{list_tokens,list_sessions}'::text[]) operation, lateral (values
     ('an administrator', run(operation), '{ada,bob}'),
     ('an administrator who names a person', run(operation, '{"human": "bob"}'), '{bob}'),
     ('an operator', api('ada', operation), '{ada}')) cases (caller, answer, people);
+
+select sign_in(new_link()) as last_session \gset
+select isnt(authenticate(:'last_session'), null, 'a session works until its person signs out');
+select sign_out(:'last_session');
+select is(authenticate(:'last_session'), null, 'and not afterwards');

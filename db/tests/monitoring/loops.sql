@@ -22,7 +22,7 @@ begin
     foreach v_step in array string_to_array(trim(p_steps), ' ') loop
         case v_step
             when 'claim'    then perform claim_next('agent', 'w');
-            when 'complete' then perform complete('agent', id, 'w') from todos where state = 'claimed';
+            when 'complete' then perform complete('agent', id, 'w') from list_todos('agent', p_state => 'claimed');
             when 'comment'  then perform post_comment('bot', 'the same issue');
             when 'issue'    then perform post_comment('bot', random()::text);
             when 'person'   then perform post_comment(random()::text, 'the same issue');

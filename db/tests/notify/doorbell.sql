@@ -43,3 +43,7 @@ select add_todos('new');
 select expect('a new todo does not wait for them', $$ execute stream('a') $$, 'new');
 select advance_clock('3 seconds');
 select expect('they ring a few seconds apart', $$ execute stream('a') $$, '3');
+select add_todos('4 5');
+select expect('a stream that asks again gets its turn', $$ execute stream('b') $$, '4');
+select close_doorbell('agent', repeat('a', 32)::uuid);
+select expect('nobody waits for a closed stream', $$ execute stream('b') $$, '5');

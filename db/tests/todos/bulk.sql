@@ -29,11 +29,7 @@ select is(
     api('ada', 'change_todos', '{"action": "move", "to_queue": "inbox", "all_matching": true, "queue": "quarantine"}'),
     '{"changed": 1, "skipped": 0, "remaining": 0}', 'unless the filter asks for them');
 
--- From here on, each look at the clock takes two seconds.
-create sequence tests.looks;
-grant usage on tests.looks to public;
-create or replace function switchboard_private.now() returns timestamptz language sql
-as $$ select timestamptz '2030-02-01Z' + nextval('tests.looks') * interval '2 seconds' $$;
+select speed_up_clock();
 select is(
     api('ada', 'change_todos', jsonb_build_object('action', 'discard', 'all_matching', true, 'before', id_of('d'))),
     jsonb_build_object('changed', 1, 'skipped', 0, 'remaining', 2, 'next_before', id_of('c')),

@@ -63,11 +63,10 @@ select expect('each target gets its own todo', $$ execute deliver('1') $$, 'true
 select expect('a repeat creates none', $$ execute deliver('1') $$, 'false; false');
 select complete('second', id, 'w') from claim_next('second', 'w');
 select expect('each target finds its own duplicates', $$ execute deliver('1') $$, 'false; true');
-savepoint before_revoking;
-select revoke_endpoint('agent');
-select expect('the webhook of a revoked endpoint delivers to nobody', $$ execute deliver('2') $$, 'unavailable');
-rollback to before_revoking;
 select update_endpoint('agent', '{reviews}');
 select expect('a target without the queue is skipped', $$ execute deliver('2') $$, 'true');
 select api('ada', 'remove_webhook_route', '{"target": "second"}', :'webhook');
 select expect('without a target, the delivery is not acknowledged', $$ execute deliver('3') $$, 'unavailable');
+select run('add_webhook_route', jsonb_build_object('id', :'webhook', 'target', 'second'));
+select revoke_endpoint('agent');
+select expect('the webhook of a revoked endpoint delivers to nobody', $$ execute deliver('3') $$, 'unavailable');

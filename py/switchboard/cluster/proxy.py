@@ -7,7 +7,13 @@ from psycopg.sql import quote
 from switchboard.cli.migrate import DB, schema_checksum
 from switchboard.cluster.catalog import Function, read_functions, read_types, read_views
 
-FILES = ["functions/lib/errors.sql", "cluster/routing.sql", "cluster/calls.sql", "cluster/merging.sql"]
+FILES = [
+    "functions/lib/errors.sql",
+    "functions/monitoring/ranking.sql",
+    "cluster/routing.sql",
+    "cluster/calls.sql",
+    "cluster/merging.sql",
+]
 READERS = "switchboard_app, switchboard_readonly, switchboard_worker"
 REGISTER_VIEWS = ["operations", "answer_schemas"]  # the same on every shard, so the proxy keeps a copy
 
@@ -52,6 +58,23 @@ FUNCTION = """
     revoke all on function switchboard.{f.name} from public, switchboard_admin, switchboard_cron, {readers};
     grant execute on function switchboard.{f.name} to {roles};
     comment on function switchboard.{f.name} is {comment};
+"""
+
+# Readers who may see everything use postgres_fdw, which sends a query's conditions to the shards. It cannot connect
+# with the login of its caller, so workers use PL/Proxy, and their shard decides what they see.
+VIEW = """
+    create function switchboard_remote.visible_{view}() returns setof {first_table}
+    language plproxy security definer set search_path = switchboard_private, pg_temp
+    as $$
+        connect connection_to(route_endpoint(null));
+        select * from switchboard.{view};
+    $$;
+    alter function switchboard_remote.visible_{view} owner to switchboard_owner;
+
+    create view switchboard.{view} as
+    select * from ({all_rows}) all_rows where sees_all()
+    union all
+    select * from switchboard_remote.visible_{view}() where not sees_all();
 """
 
 
@@ -121,34 +144,31 @@ def return_statement(function: Function, call: str) -> str:
 
 
 def generate_views(proxy: Connection, shard: Connection) -> None:
-    """Views use postgres_fdw. Unlike PL/Proxy, it sends a query's conditions to the shards."""
     shards = proxy.execute("select name, address from shards order by name").fetchall()
     for name, address in shards:
         drop_foreign_tables(proxy, name)
         import_foreign_tables(proxy, name, address)
     for view, comment in read_views(shard).items():
-        if view == "jobs":  # see merging.sql
-            continue
-        queries = [f'table "shard {name}".{view}' for name, _ in shards]
+        kind = "materialized view" if view in REGISTER_VIEWS else "view"
+        tables = [f'"shard {name}".{view}' for name, _ in shards]
         if view in REGISTER_VIEWS:
-            kind = "materialized view"
-            proxy.execute(f"create materialized view switchboard.{view} as {queries[0]}")
-        else:
-            kind = "view"
-            proxy.execute(f"create view switchboard.{view} with (security_invoker) as {' union all '.join(queries)}")
+            proxy.execute(f"create materialized view switchboard.{view} as table {tables[0]}")
+        elif view != "jobs":  # see merging.sql
+            all_rows = " union all ".join(f"table {table}" for table in tables)
+            proxy.execute(VIEW.format(view=view, first_table=tables[0], all_rows=all_rows))
         proxy.execute(f"comment on {kind} switchboard.{view} is {quote(comment)}")
         proxy.execute(f"grant select on switchboard.{view} to {READERS}")
 
 
 def import_foreign_tables(proxy: Connection, name: str, address: str) -> None:
-    """The user mapping names no user, so each reader connects with its own login."""
+    """Only the current user, who also owns the views, can use these tables."""
     options = ", ".join(f"{key} {quote(value)}" for key, value in conninfo_to_dict(address).items())
     proxy.execute(f"""
         create server "{name}" foreign data wrapper postgres_fdw options ({options}, fetch_size '1000');
-        create user mapping for public server "{name}" options (password_required 'false');
+        create user mapping for current_user server "{name}" options (user {quote(proxy.info.user)});
         create schema "shard {name}";
-        import foreign schema switchboard from server "{name}" into "shard {name}";
-        grant select on all tables in schema "shard {name}" to {READERS}""")
+        import foreign schema switchboard from server "{name}" into "shard {name}"
+    """)
 
 
 def drop_foreign_tables(proxy: Connection, name: str) -> None:

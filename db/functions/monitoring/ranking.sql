@@ -1,0 +1,14 @@
+-- Sorts problems by urgency, and keeps the oldest p_limit of each kind. The proxy of a cluster also loads this file.
+create or replace function switchboard_private.rank_problems(p_problems jsonb[], p_limit integer) returns jsonb[]
+language plpgsql immutable
+as $$
+declare
+    v_ranking constant text[] := '{question, maintenance_late, stalled, admission_unavailable, loop, long_claim,
+        dead_letters, blocked, hook_failing, deliveries_refused, window_exhausted, backlog, quarantine, paused}';
+begin
+    return array(
+        select jsonb_strip_nulls(problem)
+        from (select problem, row_number() over (partition by problem->'kind' order by problem->'since', problem)
+              from unnest(p_problems) problem) numbered (problem, number)
+        where number <= p_limit order by array_position(v_ranking, problem->>'kind'), number);
+end $$;
