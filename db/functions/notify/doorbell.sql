@@ -29,7 +29,9 @@ begin
     -- Old todos ring a few seconds apart, so that a backlog does not fill the context of an agent that connects.
     v_todo_id := record_ring(v_endpoint, p_only_new => (v_rung_at > v_now - interval '3 seconds') is true);
     if v_todo_id is not null then
-        update doorbell_streams s set last_rung_at = v_now where s.endpoint_id = v_endpoint.id and s.id = p_stream;
+        -- Not v_now: another stream may have rung since then, and this one must come after it.
+        update doorbell_streams s set last_rung_at = switchboard_private.now()
+        where s.endpoint_id = v_endpoint.id and s.id = p_stream;
         perform pg_notify('switchboard_internal', next_stream(v_endpoint.id, p_stream)::text);
         return query
         select t.id, t.queue, t.kind, one_line(t.title, 200) from read_todo(v_endpoint.id, null, v_todo_id) t;

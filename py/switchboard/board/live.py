@@ -71,13 +71,14 @@ class LiveUpdates:
             async with page.lock:
                 if time.monotonic() >= page.load_at:
                     await self._update(page, visit, load, render)
+            event = page.event  # another stream may replace it during the check
             # Authenticate again when one of the person's sessions has ended, and hourly to keep this one in use.
-            if page.event is not sent and (sessions_and_hour := (page.session_ids, time.time() // 3600)) != checked:
+            if event is not sent and (sessions_and_hour := (page.session_ids, time.time() // 3600)) != checked:
                 if not await self._operations.authenticate(visit.caller.credential):
                     return
                 checked = sessions_and_hour
-            if page.event is not sent:
-                sent = page.event
+            if event is not sent:
+                sent = event
                 yield sent
             await asyncio.sleep(min(page.load_at - time.monotonic(), 2))  # also to notice a shutdown
 

@@ -64,6 +64,11 @@ def measure(db: Session, call: str, *parameters: Any) -> tuple[int, int]:
     return plan["Shared Hit Blocks"] + plan["Shared Read Blocks"], plan["Actual Rows"]
 
 
+def fewest_buffers(db: Session, call: str, *parameters: Any) -> int:
+    """Leaves out planning. Any call may have to plan again, because DDL in other databases can reset the caches."""
+    return min(measure(db, call, *parameters)[0] for _ in range(3))
+
+
 def claim_buffers(db: Session, queues: list[str], owner: str = "worker", rows: int = 1) -> int:
     """The median of nine claims: the first makes the plans, and about one in 64 also writes scan hints."""
     results = []
@@ -107,7 +112,7 @@ def test_an_expired_lease_is_found_among_running_ones(large: Session) -> None:
     load(large, 10_000, "claimed", "1 day", due_in="1 hour")
     load(large, 1, "claimed", "1 hour", due_in="-1 second")
     assert large.value("select reap_expired()") == 1
-    assert measure(large, "reap_expired()")[0] <= 50
+    assert fewest_buffers(large, "reap_expired()") <= 50
 
 
 @pytest.mark.parametrize("disabled", ["hashjoin mergejoin material hashagg sort", "nestloop tidscan"])
@@ -226,12 +231,12 @@ def test_plans_made_for_small_tables_suit_large_ones(connect: Connect, todos: in
 
 def test_a_list_reads_only_its_page(large: Session) -> None:
     for state in None, "pending", "claimed", "done", "failed":
-        assert min(measure(large, "list_todos('agent', 'q3', %s)", state)[0] for _ in range(2)) <= 10 * 50, state
+        assert fewest_buffers(large, "list_todos('agent', 'q3', %s)", state) <= 10 * 50, state
 
 
 def test_lists_and_searches_do_not_read_through_ended_todos(large: Session) -> None:
     def buffers(**arguments: str) -> int:
-        return min(measure(large, "run('list_todos', %s)", Jsonb(arguments))[0] for _ in range(2))
+        return fewest_buffers(large, "run('list_todos', %s)", Jsonb(arguments))
 
     load(large, 500, "pending", "20 days", queues=["short"])
     assert buffers(queue="short", status="pending") <= 800
@@ -244,7 +249,7 @@ def test_lists_and_searches_do_not_read_through_ended_todos(large: Session) -> N
 def test_metrics_count_from_indexes(large: Session) -> None:
     large.execute("select pause_queue('agent', 'q0')")
     for collector in "queues", "totals", "admission", "notifications", "maintenance":
-        buffers = min(measure(large, "metrics(%s)", collector)[0] for _ in range(2))
+        buffers = fewest_buffers(large, "metrics(%s)", collector)
         print(f"{collector}: {buffers} buffers")
         assert buffers <= 500 + PENDING // 30, collector
 
@@ -259,14 +264,14 @@ def test_revoking_leaves_the_backlog_to_maintenance(large: Session) -> None:
 
 def test_the_overview_does_not_read_all_todos(large: Session) -> None:
     def buffers() -> int:
-        return sum(measure(large, "run(%s)", name)[0] for name in ("list_problems", "list_queues", "list_claims"))
+        return sum(fewest_buffers(large, "run(%s)", name) for name in ("list_problems", "list_queues", "list_claims"))
 
     def grow(count: int) -> int:
         for status, due_in in ("pending", None), ("claimed", "1 hour"), ("retrying", "1 hour"):
             load(large, count, status, "1 minute", due_in, queues=["short"])
         load(large, count, "dead_letter", "1 minute")
         large.execute("vacuum")
-        return min(buffers(), buffers())  # the first call makes the plans
+        return buffers()
 
     before = grow(2000)
     assert grow(8000) < 1.5 * before
@@ -284,7 +289,7 @@ def run_job(db: Session, job: str) -> int:
 def test_jobs_without_work_do_not_read_the_todos(large: Session) -> None:
     for job in JOBS * 5:  # Five rounds nudge all 20 queues.
         run_job(large, job)
-    buffers = {job: measure(large, f"{job}()")[0] for job in JOBS}
+    buffers = {job: fewest_buffers(large, f"{job}()") for job in JOBS}
     print(buffers)
     assert {job: count for job, count in buffers.items() if count > (700 if job == "sweep_stalled" else 200)} == {}
 
@@ -321,5 +326,4 @@ def test_the_deliveries_of_a_webhook_are_listed_without_reading_others(large: Se
     busy = large.value("select run('list_webhooks')")["webhooks"][0]["id"]
     for webhook, limit in (busy, 60), (str(uuid4()), 25), (None, 60):
         arguments = Jsonb({"webhook": webhook, "limit": 2})
-        large.value("select run('list_events', %s)", arguments)  # makes the plans
-        assert measure(large, "run('list_events', %s)", arguments)[0] < limit
+        assert fewest_buffers(large, "run('list_events', %s)", arguments) < limit
