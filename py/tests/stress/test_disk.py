@@ -3,7 +3,9 @@
 import shutil
 import subprocess
 import time
+from contextlib import suppress
 
+import psycopg
 import pytest
 
 from shell.support import wait_until
@@ -32,6 +34,8 @@ def test_full_disk(system, folder, outcome):
         errors, new_calls = postgres.count_in_log("No space left"), system.journals.follow()
         with pytest.raises(OSError, match="No space"), open("/dev/zero", "rb") as zeros, filler.open("wb") as file:
             shutil.copyfileobj(zeros, file)
+        with suppress(psycopg.OperationalError):  # PostgreSQL may have stopped already.
+            postgres.column("select pg_switch_wal()")  # The current segment could last for another minute.
         wait_until(lambda: postgres.count_in_log("No space left") > errors, 120)
         wait_until(lambda: any(call.outcome == outcome for call in new_calls()))
         time.sleep(5)
