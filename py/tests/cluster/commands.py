@@ -19,11 +19,11 @@ STEPS = {
     "switch": ("proxy", "update on switchboard_private.moves initially deferred for each row when (new.shard = 's2')"),
     "deletion": ("s1", "delete on switchboard_private.humans for each row"),
 }
-HOLD = """
-    create function public.hold() returns trigger language plpgsql set lock_timeout = 0
-    as 'begin perform pg_advisory_xact_lock_shared(1); return null; end';
-    create constraint trigger hold after {} execute function public.hold();
-    select pg_advisory_lock(1)"""
+CREATE_TRIGGER = """
+    create or replace function public.wait() returns trigger language plpgsql set lock_timeout = 0
+    as 'begin perform pg_advisory_xact_lock_shared(0, hashtext(tg_name)); return null; end';
+    create constraint trigger "{step}" after {trigger} execute function public.wait()"""
+HOLD_STEP = "select pg_advisory_lock(0, hashtext(%s))"
 
 
 def run(cluster, line, status=0, **login):
@@ -55,7 +55,8 @@ def held_move(cluster, step, **options):
     """Move Ada to s2. The move waits at this step until the block ends."""
     on, trigger = STEPS[step]
     with ThreadPoolExecutor() as threads, cluster.connect(on) as connection:
-        connection.execute(HOLD.format(trigger))
+        connection.execute(CREATE_TRIGGER.format(step=step, trigger=trigger))
+        connection.execute(HOLD_STEP, [step])
         moving = threads.submit(move, cluster, "ada", "s2", **options)
         wait_for_lock(cluster, on)
         yield moving
