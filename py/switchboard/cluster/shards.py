@@ -16,6 +16,7 @@ from switchboard.cli.migrate import (
     DB,
     LOCK_ERRORS,
     accepts_session_options,
+    installed_checksum,
     migrate,
     retry,
     schema_checksum,
@@ -144,8 +145,7 @@ def check_proxy(url: str) -> None:
 
 def check_version(database: Connection) -> None:
     """A new proxy has no version yet."""
-    [(checksum,)] = database.execute("select obj_description('switchboard_migrations'::regnamespace, 'pg_namespace')")
-    if checksum not in (None, schema_checksum()):
+    if installed_checksum(database) not in (None, schema_checksum()):
         raise ApiError("conflict", "The cluster has another version. Use that version, or run `switchboard migrate`.")
 
 

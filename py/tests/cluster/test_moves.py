@@ -8,13 +8,32 @@ import pytest
 from psycopg.types.json import Jsonb
 
 from cluster.commands import held_move, interrupt_move, move, people, run, wait_for_lock
+from cluster.conftest import copy_cluster
+from cluster.support import Databases
 from shell.support import wait_until
 
 PERSON = Template(Path(__file__).with_name("person.sql").read_text())
-TABLES_OF_THE_SHARD = {"maintenance_jobs", "operations"}  # all others belong to people
+SHARED_TABLES = {"maintenance_jobs", "operations", "shards"}  # all others belong to people
 SESSIONS = "select pid from pg_stat_activity where datname = current_database()"
 WAITING = f"{SESSIONS} and wait_event_type = 'Lock'"
 IN_TRANSACTION = f"{SESSIONS} and state = 'idle in transaction'"
+
+
+@pytest.fixture(scope="module")
+def shared_cluster(cluster_runs, cluster_template):
+    with copy_cluster(cluster_runs, cluster_template) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def cluster(shared_cluster):
+    """Emptying the databases is much faster than copying them for each test."""
+    for on in "proxy", "s1", "s2", "s3":
+        with shared_cluster.connect(on) as connection:
+            connection.execute("drop function if exists public.wait cascade")
+            connection.execute("set session_replication_role = replica")  # no checks of foreign keys
+            connection.execute("".join(f"delete from switchboard_private.{name};" for name in list_tables(connection)))
+    return shared_cluster
 
 
 @pytest.fixture(autouse=True)
@@ -22,6 +41,12 @@ def credential(cluster):
     credential = cluster.add_person("ada", "s1", "ada-1")
     create(cluster, "before")
     return credential
+
+
+@pytest.fixture
+def new_proxy(cluster_runs):
+    with cluster_runs["proxy"].database() as name:
+        yield name
 
 
 def create(cluster, title, slug="ada-1"):
@@ -37,13 +62,16 @@ def fill_tables(cluster, person, shard):
     cluster.query(PERSON.substitute(person=person, slug=f"{person}-1", login=login), on=shard)
 
 
+def list_tables(connection):
+    tables = connection.execute("select tablename from pg_tables where schemaname = 'switchboard_private'")
+    return [name for (name,) in tables if name not in SHARED_TABLES]
+
+
 def read_tables(cluster, shard):
     """Each shard numbers the column `position` by itself."""
+    query = "select (to_jsonb(t) - 'position')::text from switchboard_private.{} t order by 1"
     with cluster.connect(shard) as connection:
-        tables = connection.execute("select tablename from pg_tables where schemaname = 'switchboard_private'")
-        query = "select (to_jsonb(t) - 'position')::text from switchboard_private.{} t order by 1"
-        names = [name for (name,) in tables if name not in TABLES_OF_THE_SHARD]
-        return {name: connection.execute(query.format(name)).fetchall() for name in names}
+        return {name: connection.execute(query.format(name)).fetchall() for name in list_tables(connection)}
 
 
 def disconnect_command_from_proxy(cluster):
@@ -124,7 +152,7 @@ def test_a_move_waits_for_an_open_transaction_without_blocking_calls(cluster):
 
 
 def test_the_proxy_ends_the_pause_of_a_move_that_hangs(cluster):
-    with held_move(cluster, "pause", max_pause=3) as moving:
+    with held_move(cluster, "pause", max_pause=2) as moving:
         wait_until(lambda: not cluster.query(IN_TRANSACTION))
         create(cluster, "during")
     assert "--max-pause" in str(moving.exception())
@@ -180,11 +208,11 @@ def test_the_old_copy_is_kept_if_the_new_shard_has_lost_the_person(cluster):
     assert people(cluster) == {"s1": ["ada"]}
 
 
-def test_a_new_proxy_asks_which_of_two_copies_to_keep(cluster, empty_databases):
+def test_a_new_proxy_asks_which_of_two_copies_to_keep(cluster, new_proxy):
     interrupt_move(cluster, "deletion")
     create(cluster, "after")
     [(last_used,)] = cluster.query("select max(created_at)::timestamp::text from todos")
-    cluster.names["proxy"] = empty_databases.names["proxy"]
+    cluster = Databases(cluster.names | {"proxy": new_proxy})
     run(cluster, f"cluster init s1 {cluster.address('s1')}")
     assert f"s2 (last used {last_used} UTC)" in run(cluster, f"cluster add s2 {cluster.address('s2')}", status=1)
     run(cluster, f"cluster add s2 {cluster.address('s2')} --keep ada s2")
@@ -197,8 +225,8 @@ def test_refused_moves_say_why_and_quote_no_data(cluster):
     assert "No person" in run(cluster, "cluster move nobody s2", status=1)
     assert "No shard" in run(cluster, "cluster move ada nowhere", status=1)
 
-    cluster.query("alter table switchboard_private.todos add check (title <> 'before')", on="s2")
-    output = run(cluster, "cluster move ada s2", status=1)
+    cluster.query("alter table switchboard_private.todos add check (title <> 'before')", on="s4")
+    output = run(cluster, "cluster move ada s4", status=1)
     assert output == "Error: The move is not finished: CheckViolation (23514). Run it again.\n"
 
     login = f"{cluster.names['s1']}_worker"
