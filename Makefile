@@ -9,10 +9,10 @@ PYTEST := $(PY) -m pytest --quiet --numprocesses 2
 INSTALL := $(PY) -m pip install -qq --disable-pip-version-check --constraint constraints.txt --editable
 
 .DEFAULT_GOAL := help
-.PHONY: help up demo docs lint check test stress bench bench-board dist constraints clean
+.PHONY: help up demo docs lint check test stress bench bench-board bench-cluster dist constraints clean
 
 help: ## Show this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
 
 up: $(RUN) ## Start PostgreSQL and the server, and print how to connect
 	@exec $(PY) -m switchboard up
@@ -56,6 +56,9 @@ constraints: ## Renew constraints.txt with the newest versions that pyproject.to
 	echo '# The versions that make and the image install. To renew them: make constraints test' > constraints.txt
 	.venv/newest/bin/python -m pip freeze --exclude-editable >> constraints.txt
 	rm -rf .venv/newest
+
+bench-cluster: $(RUN) ## Measure what a call through the proxy of a cluster costs
+	@PYTHONPATH=py/tests exec $(PY) -m bench.cluster $(ARGS)
 
 clean: ## Stop the test servers, and remove installed packages and caches; keep the data
 	$(PYTHON) py/tests/servers.py
