@@ -78,12 +78,17 @@ def migrated_template(postgres: Server, current_run: Run) -> Iterator[str]:
 @pytest.fixture(scope="session")
 def helpers_template(postgres: Server, current_run: Run, migrated_template: str) -> Iterator[str]:
     with current_run.database(migrated_template) as name:
-        with psycopg.connect(postgres.url(name)) as connection:
-            for schema, script in ("tap", EXTENSIONS / "pgtap.sql"), ("tests", ROOT / "db/tests/helpers.sql"):
-                connection.execute(f"create schema {schema}; grant usage on schema {schema} to public")
-                connection.execute(f"set search_path = {schema}, switchboard, tap")
-                connection.execute(script.read_bytes())
+        install_helpers(postgres.url(name))
         yield name
+
+
+def install_helpers(url: str) -> None:
+    with psycopg.connect(url) as connection:
+        connection.execute("set check_function_bodies = off")  # A proxy lacks the tables that some helpers use.
+        for schema, script in ("tap", EXTENSIONS / "pgtap.sql"), ("tests", ROOT / "db/tests/helpers.sql"):
+            connection.execute(f"create schema {schema}; grant usage on schema {schema} to public")
+            connection.execute(f"set search_path = {schema}, switchboard, tap")
+            connection.execute(script.read_bytes())
 
 
 @pytest.fixture

@@ -30,13 +30,16 @@ def test_pgtap(file: str, helpers_database_url: str) -> None:
 
 def run_pgtap(file: str, url: str) -> None:
     script = rf"""
-        \set ON_ERROR_STOP on
         begin;
         select tap.no_plan();
         \include 'db/tests/{file}'
         select tap.finish();
         rollback;"""
-    options = ["--no-psqlrc", "--quiet", "--no-align", "--tuples-only"]
+    run_pgtap_script(script, url)
+
+
+def run_pgtap_script(script: str, url: str) -> None:
+    options = ["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--set=ON_ERROR_STOP=on", "--file=-"]
     result = run(DEBIAN / "bin/psql", *options, url, script=script)
     failed = re.search(r"^ *(not ok|# Looks like you failed) \d", result.stdout, re.MULTILINE)
     finished = re.search(r"^1\.\.[1-9]", result.stdout, re.MULTILINE)

@@ -1,5 +1,7 @@
 """Tries every action in every status, and compares the outcome with the tables in docs/states.md."""
 
+from collections.abc import Callable
+from contextlib import AbstractContextManager
 from itertools import product
 
 import psycopg
@@ -67,6 +69,13 @@ def try_action(connection: psycopg.Connection, status: str, action: str, caller:
 
 @pytest.mark.parametrize("caller", ["holder", "somebody else"])
 def test_only_documented_transitions_happen(helpers_database_url: str, caller: str) -> None:
+    with psycopg.connect(helpers_database_url, autocommit=True) as connection:
+        ((statuses,),) = connection.execute("select enum_range(null::switchboard_private.todo_status)::text[]")
+        assert set(statuses) == {status for status, _, _ in read_table("status")}
+        check_transitions(connection, caller, lambda: connection.transaction(force_rollback=True))
+
+
+def check_transitions(connection: psycopg.Connection, caller: str, undo: Callable[[], AbstractContextManager]) -> None:
     states = {status: state for status, state, _ in read_table("status")}
     transitions = {
         (status, action, last_attempt): on_last_attempt if last_attempt and on_last_attempt else target
@@ -76,15 +85,12 @@ def test_only_documented_transitions_happen(helpers_database_url: str, caller: s
     cases = list(product(states, ACTIONS, (False, True)))
     assert set(transitions) <= set(cases)
 
-    with psycopg.connect(helpers_database_url, autocommit=True) as connection:
-        ((statuses,),) = connection.execute("select enum_range(null::switchboard_private.todo_status)::text[]")
-        assert set(statuses) == set(states)
-        connection.execute("call set_up()")
-        for case in cases:
-            status, action, last_attempt = case
-            if case in transitions and (caller == "holder" or action not in HOLDER_ACTIONS):
-                expected = f"{transitions[case]} ({states[transitions[case]]})"
-            else:
-                expected = "unchanged" if action in EVENTS else "conflict"
-            with connection.transaction(force_rollback=True):
-                assert try_action(connection, status, action, caller, last_attempt) == expected, case
+    connection.execute("call set_up()")
+    for case in cases:
+        status, action, last_attempt = case
+        if case in transitions and (caller == "holder" or action not in HOLDER_ACTIONS):
+            expected = f"{transitions[case]} ({states[transitions[case]]})"
+        else:
+            expected = "unchanged" if action in EVENTS else "conflict"
+        with undo():
+            assert try_action(connection, status, action, caller, last_attempt) == expected, case

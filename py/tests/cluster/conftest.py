@@ -7,8 +7,8 @@ import psycopg
 import pytest
 
 from cluster.support import SERVERS, SHARDS, Databases
-from conftest import SETTINGS, Run
-from servers import lock
+from conftest import SETTINGS, Run, install_helpers
+from servers import ROOT, lock
 from switchboard.cluster.shards import add_shard, open_cluster
 
 
@@ -65,4 +65,20 @@ def empty_databases(cluster_runs: dict[str, Run]) -> Iterator[Databases]:
 def cluster(cluster_runs: dict[str, Run], cluster_template: Databases) -> Iterator[Databases]:
     """A proxy with the shards s1 to s4, and no people."""
     with copy_cluster(cluster_runs, cluster_template) as databases:
+        yield databases
+
+
+@pytest.fixture(scope="session")
+def helpers_cluster_template(cluster_runs: dict[str, Run], cluster_template: Databases) -> Iterator[Databases]:
+    with copy_cluster(cluster_runs, cluster_template) as databases:
+        for server in SERVERS:
+            install_helpers(databases.url(server))
+        databases.query((ROOT / "py/tests/cluster/helpers.sql").read_text())
+        yield databases
+
+
+@pytest.fixture
+def helpers_cluster(cluster_runs: dict[str, Run], helpers_cluster_template: Databases) -> Iterator[Databases]:
+    """Like cluster, with pgTAP and the helpers. `call set_up()` places Ada on s2 and Bob on s3."""
+    with copy_cluster(cluster_runs, helpers_cluster_template) as databases:
         yield databases
