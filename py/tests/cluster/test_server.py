@@ -54,8 +54,9 @@ def test_a_delivery_reaches_the_hook_the_doorbell_the_metrics_and_the_agent(
     [todo] = agent.create_webhook().deliver().json()["todos"]
     assert stream.next_id() == todo["id"]
     assert todo["id"].encode() in receiver.wait_for(1)[0].body
-    metrics = http.get(f"{base_url}/metrics", headers={"Authorization": f"Bearer {METRICS_TOKEN}"}).text
-    assert 'switchboard_queue_todos{queue="work",state="pending"} 2.0' in metrics
+    scrape = http.build_request("GET", f"{base_url}/metrics", headers={"Authorization": f"Bearer {METRICS_TOKEN}"})
+    wait_until(lambda: 'switchboard_queue_todos{queue="work",state="pending"} 2.0' in http.send(scrape).text)
+    assert "claim_next" in agent.send("tools/list").text
     agent.call("complete", **lease(agent.call("claim_next")["todo"]))
 
     token = run(admin, "create_token", human="owner-of-agent")["token"]

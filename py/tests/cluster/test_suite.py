@@ -25,13 +25,31 @@ ADAPTED = {
     # A server listens on the shard.
     "notify/doorbell.sql": ("pg_backend_pid()", "run_on('s2', 'select pg_backend_pid()')::integer"),
 }
-# Only `make stress` runs these. They make thousands of calls, or raise hundreds of errors that each cost a connection.
-SLOW = ["api/answer_size.sql", "api/call.sql", "monitoring/loops.sql"]
+# `make test` runs enough files to call every public function. `make stress` runs the others.
+IN_MAKE_TEST = [
+    "access/encryption.sql",
+    "access/endpoints.sql",
+    "access/logins.sql",
+    "access/sessions.sql",
+    "access/tenancy.sql",
+    "api/session_settings.sql",
+    "api/tasks.sql",
+    "budgets/windows.sql",
+    "monitoring/problems.sql",
+    "notify/doorbell.sql",
+    "notify/hooks.sql",
+    "notify/ready.sql",
+    "todos/claim.sql",
+    "todos/claimed.sql",
+    "todos/create.sql",
+    "todos/questions.sql",
+    "webhooks/incoming.sql",
+]
 STRESS = [pytest.mark.stress, pytest.mark.timeout(600)]
 FILES = [file for file in find_tests("**/*.sql") if file not in EXCLUDED]
 
 
-@pytest.mark.parametrize("file", [pytest.param(file, marks=STRESS if file in SLOW else []) for file in FILES])
+@pytest.mark.parametrize("file", [pytest.param(file, marks=[] if file in IN_MAKE_TEST else STRESS) for file in FILES])
 def test_pgtap_through_the_proxy(file: str, helpers_cluster: Databases) -> None:
     """Each statement is a transaction of its own, because the views would keep their snapshot."""
     text = (TESTS / file).read_text().replace("set local ", "set ")
@@ -56,6 +74,7 @@ def test_transitions_through_the_proxy(helpers_cluster: Databases, caller: str) 
 
 
 def test_the_files_call_every_public_function(cluster: Databases) -> None:
-    text = "".join((TESTS / file).read_text() for file in [*FILES, "helpers.sql"])
+    text = "".join((TESTS / file).read_text() for file in [*IN_MAKE_TEST, "helpers.sql"])
     functions = cluster.query("select proname from pg_proc where pronamespace = 'switchboard'::regnamespace")
-    assert {name for (name,) in functions} - set(re.findall(r"(\w+)\(", text)) == set()
+    not_called = {name for (name,) in functions} - set(re.findall(r"(\w+)\(", text))
+    assert not_called <= {"list_tools"}  # test_server.py calls it
