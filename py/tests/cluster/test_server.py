@@ -3,6 +3,7 @@
 # ruff: noqa: F401, F811 (pytest finds the imported fixtures by their names)
 
 from contextlib import ExitStack
+from unittest.mock import patch
 
 import pytest
 
@@ -14,9 +15,9 @@ from shell.rest import Operator, create_sample, list_operations
 from shell.support import KEY, http, lease, wait_until
 from shell.test_doorbell import LISTENER, open_stream
 from shell.test_hooks import create_hook, receiver
-from shell.test_waiting import wait_for_first_claim
 from switchboard.agents import waiting
 from switchboard.cluster.shards import add_shard, open_cluster, remove_shard
+from switchboard.server.listener import Subscription
 
 METRICS_TOKEN = "m" * 32
 SESSIONS = "select pid from pg_stat_activity where datname = current_database() and "
@@ -107,8 +108,9 @@ def test_a_shard_that_is_added_later_ends_a_wait(cluster, admin, start_server, t
         add_shard(commands, "s2", cluster.address("s2"))
     wait_until(lambda: cluster.query(SESSIONS + LISTENER, on="s2"))
     _, agent = vend_agents(admin, base_url)
-    answer = threads.submit(agent.call, "claim_next", wait_seconds=50)
-    wait_for_first_claim(admin)
+    with patch.object(Subscription, "wait", autospec=True, side_effect=Subscription.wait) as wait:
+        answer = threads.submit(agent.call, "claim_next", wait_seconds=50)
+        wait_until(lambda: any(call.args[0].ids for call in wait.call_args_list))  # the first claim found nothing
     [(created,)] = cluster.query("select id::text from create_todo('agent', 'work', 'a')", on="s2")
     assert answer.result(20)["todo"]["id"] == created
 

@@ -25,7 +25,7 @@ ADAPTED = {
     # A server listens on the shard.
     "notify/doorbell.sql": ("pg_backend_pid()", "run_on('s2', 'select pg_backend_pid()')::integer"),
 }
-# `make test` runs enough files to call every public function. `make stress` runs the others.
+# `make test` runs enough files to call nearly every public function. `make stress` runs the others.
 IN_MAKE_TEST = [
     "access/encryption.sql",
     "access/endpoints.sql",
@@ -77,4 +77,4 @@ def test_the_files_call_every_public_function(cluster: Databases) -> None:
     text = "".join((TESTS / file).read_text() for file in [*IN_MAKE_TEST, "helpers.sql"])
     functions = cluster.query("select proname from pg_proc where pronamespace = 'switchboard'::regnamespace")
     not_called = {name for (name,) in functions} - set(re.findall(r"(\w+)\(", text))
-    assert not_called <= {"list_tools"}  # test_server.py calls it
+    assert not_called <= {"diagnose", "list_tools"}  # test_server.py calls these
