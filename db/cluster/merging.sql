@@ -75,7 +75,9 @@ begin
         begin
             perform ping(v_shard);
             return next v_shard;
-        exception when internal_error or operator_intervention then
+        exception when query_canceled then
+            raise;  -- the class operator_intervention includes it
+        when internal_error or operator_intervention then
             raise log '%', sqlerrm;
         end;
     end loop;

@@ -77,7 +77,9 @@ begin
     foreach v_shard in array shard_names() loop
         begin
             v_human_id := find_owner_on(v_shard, p_kind, p_key);
-        exception when internal_error or operator_intervention then
+        exception when query_canceled then
+            raise;  -- the class operator_intervention includes it
+        when internal_error or operator_intervention then
             raise log '%', sqlerrm;
             v_asked_all := false;
         end;

@@ -98,3 +98,19 @@ def test_a_name_is_taken_once_in_a_race_between_shards(cluster: Databases) -> No
         with pytest.raises(psycopg.Error) as refused:
             second.result()
         assert refused.value.sqlstate == "SB409"
+
+
+def test_a_call_can_be_canceled_while_the_proxy_looks_for_its_shard(cluster: Databases) -> None:
+    cluster.add_person("ada", "s2", "ada-1")
+    with cluster.connect() as proxy, cluster.connect("s1") as blocker, blocker.transaction():
+        blocker.execute("lock switchboard_private.endpoints")
+        proxy.execute("set statement_timeout = '1s'")
+        with pytest.raises(psycopg.errors.QueryCanceled):
+            proxy.execute("select create_todo('ada-1', 'inbox', 'A todo')")
+
+
+def test_an_agent_cannot_find_out_which_slugs_exist(cluster: Databases) -> None:
+    credential = cluster.add_person("ada", "s1", "ada-1")
+    cluster.add_person("bob", "s2", "bob-1")
+    call = "select call(%s, 'vend_endpoint', %s)", credential, Jsonb({"slug": "bob-1", "queues": ["inbox"]})
+    assert cluster.query(*call) == cluster.query(*call, on="s1")
