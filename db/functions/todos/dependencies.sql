@@ -126,7 +126,8 @@ begin
 end $$;
 
 
--- claim_next for a call that holds the locks of unblock_todos.
+-- claim_next for a call that holds the locks of unblock_todos. After ten lock timeouts it returns no row, as
+-- claim_next does for a locked budget. An error would roll back the completion.
 create or replace function switchboard_private.claim_after_unblocking(
     p_endpoint text, p_owner text, p_queues text[], p_lease_ttl_seconds integer)
 returns setof switchboard.todo
@@ -134,7 +135,7 @@ language plpgsql
 set lock_timeout = '100ms'
 as $$
 begin
-    loop
+    for v_round in 1..10 loop
         begin
             return query select * from switchboard.claim_next(p_endpoint, p_owner, p_queues, p_lease_ttl_seconds);
             return;
