@@ -2,7 +2,7 @@
 -- before an upgrade. Otherwise calls would stop halfway, with locks that the migration needs and with rows that
 -- lack its new columns.
 
--- Waiting for this lock does not delay calls. After one second, it cancels an autovacuum.
+-- Waiting for this lock does not delay calls. An autovacuum that holds it is canceled after deadlock_timeout.
 set local lock_timeout = '3s';
 lock switchboard_private.todos, switchboard_private.attempts, switchboard_private.events in share update exclusive mode;
 reset lock_timeout;
@@ -15,7 +15,8 @@ declare
 begin
     -- Lock what calls read first, in the order in which they read it.
     for v_view in select viewname from pg_views where schemaname = 'switchboard' and viewowner = current_user loop
-        execute format('alter view switchboard.%I owner to current_user', v_view);  -- LOCK would also lock its tables
+        -- This changes nothing, but locks the view. LOCK would also lock the underlying tables.
+        execute format('alter view switchboard.%I owner to current_user', v_view);
     end loop;
     lock switchboard_private.credentials, switchboard_private.webhooks, switchboard_private.endpoints;
 exception when query_canceled then

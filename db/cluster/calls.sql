@@ -9,6 +9,7 @@ as $$
 declare
     v_shard text := route_secret('credential', p_credential);
 begin
+    -- Without a slug, authenticate accepts only people, so an agent cannot find out which slugs exist.
     if p_operation = 'vend_endpoint' and switchboard_remote.authenticate(v_shard, p_credential, null) is not null then
         begin
             perform reserve_name('endpoint', p_arguments->>'slug');
@@ -73,7 +74,7 @@ begin
 end $$;
 
 
--- Null if the argument counts as left out.
+-- Returns an argument as text, or null if it is missing or empty.
 create or replace function switchboard_private.argument(p_arguments jsonb, p_name text) returns text
 language sql immutable
 as $$ select case when p_arguments->p_name not in ('""', '[]') then p_arguments->>p_name end $$;

@@ -1,7 +1,7 @@
 -- Calls that go to all shards. Background work skips a shard that cannot be reached, so that the others continue.
 -- Lists and metrics fail instead, because they would be incomplete.
 
--- Joins the answers of an operation: lists are merged, and numbers are added up.
+-- Merges the shards' answers to an operation: lists are combined and sorted, and numbers are added up.
 create or replace function switchboard_private.merge_answers(p_arguments jsonb, p_answers jsonb[]) returns jsonb
 language plpgsql
 as $$

@@ -51,7 +51,7 @@ begin
     end if;
 end $$;
 
--- The proxy connects with the caller's own login, so the shard checks rights and writes the audit log as usual.
+-- The proxy connects with the caller's own login, so the shard checks privileges and writes the audit log as usual.
 create or replace function switchboard_private.connection_to(p_shard text) returns text
 language plpgsql stable
 as $$

@@ -18,7 +18,7 @@ to switchboard_readonly, switchboard_worker, switchboard_app;
 
 grant execute on function
     get_todo, list_todos, todo_history, admission_status, admission_window,
-    switchboard_private.as_todo, switchboard_private.now  -- views call functions with the rights of their reader
+    switchboard_private.as_todo, switchboard_private.now  -- views call functions with the privileges of their reader
 to switchboard_readonly, switchboard_worker, switchboard_app;
 
 grant execute on function metrics, diagnose to switchboard_readonly, switchboard_app;

@@ -147,5 +147,5 @@ begin
     end if;
     return v_total;
 exception when lock_not_available then
-    return 0;  -- the run is undone, so the job is still due
+    return 0;  -- the run is rolled back, so the job is still due
 end $$;

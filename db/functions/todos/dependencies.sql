@@ -4,18 +4,23 @@
 -- that row also decides a race between complete and create_todo. A todo can only name todos that already exist, so
 -- there are no cycles.
 --
--- Deadlocks. A call waits without a time limit only for something that comes later in this order than all it holds:
+-- Deadlocks. Locks are acquired in the following order. Waits that follow it need no timeout.
 --
 --   1. idempotency keys, by key           create_todos
 --   2. todos without blocked_by, by id    complete and complete_batch, for their own todos
 --   3. todos with blocked_by, by id       unblock_todos; they keep blocked_by until its caller commits
 --
 -- So these waits cannot form a cycle. Other calls wait for one todo while they hold no other, or use SKIP LOCKED.
--- Two kinds of waits can be out of order. A retry holds its todo and needs the key. And SKIP LOCKED does wait if the
--- row's holder commits an update while PostgreSQL examines the row, and a third session locks the new version first.
--- Both give up after a lock_timeout of 100 ms. PostgreSQL sees such a cycle only if another member has already waited
--- for nearly deadlock_timeout. Plain claims have no such limit: they hold nothing of group 3, not even after a failed
--- recheck, so unblock_todos never waits for them.
+--
+-- Two kinds of waits can violate the order, so they have a lock_timeout of 100 ms:
+--
+--   * A retry locks its todo first and its idempotency key second.
+--   * SKIP LOCKED waits if the row's holder commits an update while PostgreSQL examines the row, and a third session
+--     locks the new row version first.
+--
+-- A deadlock is still reported if another session in the cycle reaches its deadlock_timeout within those 100 ms.
+-- An ordinary claim needs no timeout. It never locks a todo with blocked_by, even when it rechecks an updated row, so
+-- unblock_todos never waits for it.
 
 -- p_stored_id differs from p_new_id if a live todo had the same idempotency key. That todo stays as it is.
 create or replace function switchboard_private.add_dependencies(
@@ -49,7 +54,7 @@ begin
 end $$;
 
 
--- Locks those of the todos that are not done. It cannot follow the order above, because a todo may be unblocked at any
+-- Locks the given todos unless they are done. It cannot follow the order above, because a todo may be unblocked at any
 -- moment. Instead, it releases all of them before it waits for one.
 create or replace function switchboard_private.lock_dependencies(p_endpoint endpoints, p_ids uuid[]) returns void
 language plpgsql

@@ -35,7 +35,7 @@ def init_command(shard: str, url: str, as_json: bool) -> None:
 @cluster_group.command("add", epilog="Example: switchboard cluster add two postgresql://db2.example.com/switchboard")
 @click.argument("shard")
 @click.argument("url")
-@click.option("--keep", nargs=2, multiple=True, metavar="PERSON SHARD", help="If a person is on two shards, use this.")
+@click.option("--keep", nargs=2, multiple=True, metavar="PERSON SHARD", help="Which of a person's two copies to keep.")
 @json_option
 def add_command(shard: str, url: str, keep: list[tuple[str, str]], as_json: bool) -> None:
     """Add a shard, or change its address.

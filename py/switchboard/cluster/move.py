@@ -87,7 +87,7 @@ def copy_and_switch(cluster: Cluster, person: UUID, source_name: str, target_nam
     with cluster.connect_to(source_name) as source, cluster.connect_to(target_name) as target:
         target.execute(f"begin; {LOCK_SHARD}")
         check_shards(source, target, person)
-        source.execute("set default_transaction_isolation = 'repeatable read'")  # maintenance continues there
+        source.execute("set default_transaction_isolation = 'repeatable read'")  # maintenance is not paused
         with source.transaction():
             copy_large_tables(source, target, person)
         cluster.record_move(person, source_name, copy_on=target_name)
@@ -107,7 +107,7 @@ def check_shards(source: Connection, target: Connection, person: UUID) -> None:
     check_version(source)
     check_version(target)
     if not has_person(source, person) or has_person(target, person):
-        raise outdated_proxy()
+        raise outdated_proxy_error()
     query = "select b.login from bound_logins b join endpoints e on e.id = b.endpoint_id where e.human_id = %s"
     for (login,) in source.execute(query, [person]):
         if not target.execute("select from pg_roles where rolname = %s", [login]).rowcount:
@@ -121,7 +121,7 @@ def lock_person(proxy: Connection, person: UUID) -> None:
 
 
 def copy_large_tables(source: Connection, target: Connection, person: UUID) -> None:
-    """Also record the version of each copied row: its xmin changes with every update."""
+    """Copy the rows and record the xmin of each, so that copy_remaining_rows can find those that have changed."""
     for table in read_tables(source):
         rows = table.rows_of(person, source)
         target.execute(f"delete from {rows}")  # a call that was cut off during an earlier move may have left rows
@@ -163,7 +163,7 @@ def delete_unused_copy(cluster: Cluster, person: UUID) -> None:
     used_name, unused_name = move
     with cluster.connect_to(used_name) as used, cluster.connect_to(unused_name) as unused:
         if not has_person(used, person):
-            raise outdated_proxy()
+            raise outdated_proxy_error()
         retry(lambda: delete_person(cluster.proxy, unused, person), (errors.DeadlockDetected,))
     cluster.record_move(person, used_name, copy_on=None)
 
@@ -187,5 +187,5 @@ def has_person(shard: Connection, person: UUID) -> bool:
     return shard.execute("select from humans where id = %s", [person]).rowcount == 1
 
 
-def outdated_proxy() -> ApiError:
+def outdated_proxy_error() -> ApiError:
     return ApiError("conflict", f"The proxy and the shards disagree about where this person is. See {DOCS}/cluster.md.")

@@ -79,7 +79,7 @@ VIEW = """
 
 
 def install_routing(proxy: Connection) -> None:
-    """Load the handwritten part. Like everything in this file, it must run in a transaction."""
+    """Load the proxy's SQL files. Like everything in this file, it must run in a transaction."""
     proxy.execute("set local check_function_bodies = off")  # a body may call a function that is created later
     proxy.execute((DB / "cluster/setup.sql").read_bytes())
     proxy.execute("set local role switchboard_owner")
@@ -172,5 +172,5 @@ def import_foreign_tables(proxy: Connection, name: str, address: str) -> None:
 
 
 def drop_foreign_tables(proxy: Connection, name: str) -> None:
-    """This also drops the views."""
+    """Drop the foreign tables of a shard, and the views that depend on them."""
     proxy.execute(f'drop schema if exists "shard {name}" cascade; drop server if exists "{name}" cascade')

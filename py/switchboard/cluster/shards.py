@@ -52,7 +52,7 @@ RECORD_MOVE = """
     insert into moves values (%s, %s, %s, clock_timestamp())
     on conflict (human_id) do update
     set shard = excluded.shard, copy_on = excluded.copy_on, changed_at = excluded.changed_at"""
-# Leaves out what maintenance does, because that also runs on an unused copy.
+# When a person's data was last used. Ignores changes by maintenance, which also runs on an unused copy.
 LAST_USED = """
     select coalesce(max(used_at) at time zone 'UTC' || ' UTC', 'never')
     from (select e.human_id, greatest(t.created_at, t.claimed_at, case when t.status = 'done' then t.finished_at end)
@@ -144,7 +144,7 @@ def check_proxy(url: str) -> None:
 
 
 def check_version(database: Connection) -> None:
-    """A new proxy has no version yet."""
+    """Refuse a database of another Switchboard version. A new proxy has no version yet, and is accepted."""
     if installed_checksum(database) not in (None, schema_checksum()):
         raise ApiError("conflict", "The cluster has another version. Use that version, or run `switchboard migrate`.")
 
@@ -168,7 +168,7 @@ def add_shard(cluster: Cluster, name: str, url: str, keep: dict[str, str] | None
         shard.execute(f"comment on schema switchboard_shard is '{name}'")
 
     with connect(url) as shard:
-        check_identity(cluster, shard, name, is_new)
+        check_shard_name(cluster, shard, name, is_new)
         migrate_shard(url)
         cluster.update_proxy(register)
 
@@ -183,7 +183,7 @@ def parse_address(url: str) -> str:
     return make_conninfo("", **ADDRESS_DEFAULTS | parameters)
 
 
-def check_identity(cluster: Cluster, shard: Connection, name: str, is_new: bool) -> None:
+def check_shard_name(cluster: Cluster, shard: Connection, name: str, is_new: bool) -> None:
     """A shard stores its own name, so that a wrong address cannot replace it or add it twice."""
     query = "select current_database(), pg_postmaster_start_time()"
     is_same_database = shard.execute(query).fetchone() == cluster.proxy.execute(query).fetchone()
@@ -206,6 +206,7 @@ def check_reachable(cluster: Cluster, name: str) -> None:
 
 
 def add_routes(cluster: Cluster, name: str, shard: Connection) -> list[Duplicate]:
+    """Check that the names on a new shard are free, and cache their routes. Return the people who exist twice."""
     duplicates = []
     for kind, key, human_id in shard.execute(UNIQUE_NAMES):
         [(other, other_id)] = cluster.proxy.execute("select shard, human_id from ask_shards(%s, %s)", [kind, key])
@@ -218,7 +219,7 @@ def add_routes(cluster: Cluster, name: str, shard: Connection) -> list[Duplicate
 
 
 def choose_copy(cluster: Cluster, person: Duplicate, kept: str | None) -> None:
-    """Only the lost proxy knew which copy was in use, so the administrator has to decide."""
+    """Record which copy the administrator keeps. A rebuilt proxy cannot know which one was in use."""
     if kept not in person.shards:
         copies = " and ".join(f"{name} (last used {last_used(cluster, name, person.id)})" for name in person.shards)
         raise ApiError("conflict", f"{person.name} is on {copies}. Choose one with `--keep {person.name} SHARD`.")
@@ -235,7 +236,7 @@ def last_used(cluster: Cluster, name: str, person: UUID) -> str:
 def remove_shard(cluster: Cluster, name: str) -> None:
     def unregister() -> None:
         if len(cluster.addresses()) == 1:
-            raise ApiError("conflict", "A cluster needs one shard. To stop using the proxy, connect to this shard.")
+            raise ApiError("conflict", "The last shard cannot be removed. To stop using the proxy, connect directly.")
         if cluster.proxy.execute("select from moves where copy_on = %s", [name]).rowcount:
             raise ApiError("conflict", "A move to or from this shard is not finished. See `switchboard doctor`.")
         if shard.execute("select from humans").rowcount:
@@ -250,7 +251,7 @@ def remove_shard(cluster: Cluster, name: str) -> None:
 
 
 def list_shards(url: str) -> Iterator[Json]:
-    """The people of a shard are None if it cannot be reached."""
+    """Yield each shard with its people, or with None instead if it cannot be reached."""
     check_proxy(url)
     with psycopg.connect(**connection_parameters(url)) as proxy:
         shards = proxy.execute("select name, address from switchboard.shards order by name").fetchall()

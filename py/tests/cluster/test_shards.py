@@ -52,7 +52,7 @@ def test_a_database_in_use_becomes_a_shard_and_shards_come_and_go_while_a_worker
     run(cluster, "migrate", on="s1")
     cluster.add_person("ada", "s1", "ada-1")
     assert run(cluster, f"cluster init one {cluster.address('s1')}").endswith(": ada\n")
-    assert "needs one shard" in run(cluster, "cluster remove one", status=1)
+    assert "last shard cannot be removed" in run(cluster, "cluster remove one", status=1)
     with working(cluster, "ada-1"):
         assert run(cluster, f"cluster add two {cluster.address('s2')}").endswith(": no people\n")
     run(cluster, "cluster move ada two")
