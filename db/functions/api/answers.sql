@@ -133,7 +133,7 @@ begin
 end $$;
 
 
--- A beginning of the text that takes at most p_bytes as a JSON string.
+-- A prefix of the text that takes at most p_bytes as a JSON string.
 create or replace function switchboard_private.fit_text(p_text text, p_bytes integer) returns text
 language plpgsql stable
 as $$

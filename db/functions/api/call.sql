@@ -1,4 +1,4 @@
--- The one entry for MCP, REST, commands and the board: identify the caller, check that it may use the operation,
+-- The entry point for MCP, REST, commands and the board: identify the caller, check that it may use the operation,
 -- validate the arguments, find the endpoint, and run the function op_<name>.
 
 create or replace function switchboard.call(

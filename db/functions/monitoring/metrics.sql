@@ -28,7 +28,7 @@ comment on function switchboard.metrics is
 Queues with the same name are added up over all endpoints.';
 
 
--- The queues that were used first keep their label for good. If a queue left __other__, its counters would fall.
+-- The queues that were used first always keep their label. If a queue left __other__, its counters would fall.
 create or replace function switchboard_private.labeled_queues() returns setof text
 language sql stable
 as $$

@@ -1,5 +1,5 @@
 -- What needs a person's attention. Each function below finds some kinds of problem; op_list_problems ranks them.
--- A problem has a kind, a summary and the time since when it exists. Its other fields depend on the kind.
+-- A problem has a kind, a summary and the time when it began. Its other fields depend on the kind.
 
 create or replace function switchboard_private.op_list_problems(p_request request) returns jsonb
 language plpgsql

@@ -22,7 +22,7 @@ POLL_SECONDS = 5  # next_stream in doorbell.sql skips a stream that has missed t
 SEND_SECONDS = 2
 HEADERS = [(b"content-type", b"text/event-stream"), (b"cache-control", b"no-store"), (b"x-accel-buffering", b"no")]
 KEEP_ALIVE = b": keep-alive\n\n"
-# Claude Code puts a ring inside a <channel> tag, with meta as its attributes. A todo's text must not end either.
+# Claude Code puts a ring inside a <channel> tag, with meta as its attributes. A todo's text must not close them.
 WITHOUT_MARKUP = str.maketrans('<>"\r\n', "[]'  ")
 
 

@@ -14,7 +14,7 @@ async def todos(visit: Visit) -> Json:
     query = visit.request.query_params
     filters = {name: value for name in FILTERS if (value := query.get(name, "").strip())}
     arguments = filters | {"sort": query.get("sort"), "before": query.get("before")}
-    max_age = 5 if "search" in filters else 0  # a search costs too much to repeat it every second
+    max_age = 5 if "search" in filters else 0  # a search costs too much to repeat every second
     return await visit.call_cached(max_age, "list_todos", **arguments) | {"filters": filters}
 
 

@@ -1,4 +1,4 @@
-"""The entry of all commands. Exit status: 0 done, 1 refused or failed, 2 wrong usage or settings.
+"""The entry point of all commands. Exit status: 0 done, 1 refused or failed, 2 wrong usage or settings.
 
 The commands in this file import their modules when they run, so that the other commands start quickly.
 """

@@ -107,7 +107,7 @@ def build_command(name: str, operation: Operation) -> click.Command:
 
 
 def run_command(operation: Operation, /, person: str | None, as_json: bool, **values: Any) -> None:
-    if person == "":  # an unset shell variable must not give the rights of an administrator
+    if person == "":  # an unset shell variable must not give administrator privileges
         raise click.UsageError("--as needs the name of a person.")
     arguments = build_arguments(operation.input_schema, values)
     calls = [arguments | {"id": value} for value in values["each_id"]] if "each_id" in values else [arguments]

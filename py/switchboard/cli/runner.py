@@ -1,4 +1,4 @@
-"""Runs operations through switchboard.run, with the rights of the database login."""
+"""Runs operations through switchboard.run, with the privileges of the database login."""
 
 from dataclasses import dataclass
 from functools import cached_property

@@ -87,7 +87,7 @@ def share_with_commands(admin_url: str, settings: Settings, secrets: Secrets, fo
 
 
 def prepare_database(postgres: EmbeddedPostgres, secrets: Secrets) -> str:
-    """Create what is missing of the database and the server's login. Return the superuser's URL."""
+    """Create the database and the server's login if they are missing. Return the superuser's URL."""
     admin_url = postgres.url("postgres", secrets.superuser_password)
     with psycopg.connect(admin_url, dbname="postgres", autocommit=True) as connection:
         if not connection.execute("select from pg_database where datname = 'switchboard'").rowcount:
