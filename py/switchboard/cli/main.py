@@ -88,7 +88,7 @@ def migrate_command(as_json: bool) -> None:
 @main.command("doctor", epilog="Example: switchboard doctor --json")
 @json_option
 def doctor_command(as_json: bool) -> None:
-    """Check the database and the server, and say what to do about each problem."""
+    """Check the database and the server, and suggest fixes."""
     from switchboard.cli.doctor import doctor
 
     sys.exit(0 if doctor(as_json) else 1)
