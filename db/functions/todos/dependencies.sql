@@ -56,43 +56,40 @@ end $$;
 
 -- Locks the given todos unless they are done. It cannot follow the order above, because a todo may be unblocked at any
 -- moment. Instead, it releases all of them before it waits for one.
+--
+-- Do not take these locks in a nested exception block. Once that block has ended, other sessions wait for the whole
+-- transaction, even if the outer block releases the locks.
 create or replace function switchboard_private.lock_dependencies(p_endpoint endpoints, p_ids uuid[]) returns void
 language plpgsql
 as $$
 declare
-    v_busy_id uuid;
+    v_id         uuid;
+    v_is_waiting boolean;
 begin
     loop
         begin
-            perform from todos t where t.id = v_busy_id for no key update;
-            v_busy_id := lock_until_busy(p_endpoint, p_ids);
-            exit when v_busy_id is null;
-            raise object_in_use;
-        exception when object_in_use then
-            null;  -- this has released the locks; the next round first waits for the busy todo
+            v_is_waiting := true;
+            perform from todos t where t.id = v_id for no key update;  -- the todo that was busy in the last round
+            v_is_waiting := false;
+            for v_id in select t.id from todos_of_same_person(p_endpoint, p_ids) t where not t.is_done order by 1 loop
+                perform lock_without_waiting(v_id);
+            end loop;
+            return;
+        exception when lock_not_available then  -- this has released the locks
+            if v_is_waiting then
+                raise;  -- the caller's own lock_timeout
+            end if;
         end;
     end loop;
 end $$;
 
 
--- Returns the first todo that it cannot lock, or null if it has locked all that are not done.
-create or replace function switchboard_private.lock_until_busy(p_endpoint endpoints, p_ids uuid[]) returns uuid
+create or replace function switchboard_private.lock_without_waiting(p_id uuid) returns void
 language plpgsql
-set lock_timeout = '100ms'
+set lock_timeout = '100ms'  -- NOWAIT can wait in the same way as SKIP LOCKED
 as $$
-declare
-    v_ids uuid[] := array(select t.id from todos_of_same_person(p_endpoint, p_ids) t where not t.is_done order by t.id);
-    v_id  uuid;
 begin
-    foreach v_id in array v_ids loop
-        perform from todos t where t.id = v_id for no key update skip locked;
-        if not found then
-            return v_id;
-        end if;
-    end loop;
-    return null;
-exception when lock_not_available then
-    return v_id;
+    perform from todos t where t.id = p_id for no key update nowait;
 end $$;
 
 

@@ -243,3 +243,14 @@ def test_a_random_graph_of_dependencies_is_completed_in_order(db: Session, conne
         select t.id from switchboard_private.todos t
         join switchboard_private.todos earlier on earlier.id = any (t.after)
         where t.claimed_at < earlier.finished_at""")
+
+
+@pytest.mark.slow
+def test_creating_todos_after_the_same_todos_does_not_deadlock(db: Session, connect: Connect) -> None:
+    awaited = db.create_todos(12)
+
+    def work(session: Session) -> list:
+        query = "select id from create_todo('agent', 'inbox', 'Later', p_after => %s)"
+        return [session.value(query, random.sample(awaited, 4)) for _ in range(80)]
+
+    assert len(set(race([connect() for _ in range(16)], work))) == 16 * 80
