@@ -34,9 +34,11 @@ set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit 
 as $$
 declare
     v_caller caller := row('administrator', session_user, null, null)::caller;
+    v_human  humans;
 begin
     if p_as <> '' then
-        select 'operator', h.name, h.id, null into v_caller from find_human(p_as) h;
+        v_human  := find_human(p_as);
+        v_caller := row('operator', v_human.name, v_human.id, null);
     end if;
     return run_operation(v_caller, p_operation, p_arguments, p_encrypted_secret);
 end $$;

@@ -222,6 +222,7 @@ end $$;
 -- Looks before it inserts, because ON CONFLICT would wait for any open transaction that has changed the live todo.
 create or replace function switchboard_private.find_or_insert_todo(p_todo todos) returns switchboard.created_todo
 language plpgsql
+set plan_cache_mode = force_generic_plan  -- otherwise, after the table has grown, a session plans every call again
 as $$
 declare
     v_result switchboard.created_todo;
