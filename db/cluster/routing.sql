@@ -14,7 +14,7 @@ begin
         -- An old snapshot or a standby could miss a move.
         perform raise_error('invalid_argument', 'use the primary proxy, with the isolation level READ COMMITTED');
     end if;
-    select * into v_route from routes r where r.kind = p_kind and r.key = p_key;
+    select * into v_route from routes r where r.kind = p_kind and r.key = p_key and not is_expired(r);
     if not found then
         v_route := ask_shards(p_kind, p_key);
         if v_route.human_id is null then
@@ -104,10 +104,20 @@ begin
         return;
     end if;
     insert into routes values (p_route.*);
-    delete from routes where ctid = any (array(  -- sessions end, and their routes would pile up
-        select r.ctid from routes r where r.kind = 'credential' and r.found_at < now() - interval '30 days'
-        for update skip locked));
+    delete from routes where ctid = any (array(select r.ctid from routes r where is_expired(r) for update skip locked));
 end $$;
+
+
+-- Sessions end, so the routes of credentials would pile up. A login can be bound to another person. That deletes its
+-- route, but misses one that an open transaction has just added.
+create or replace function switchboard_private.is_expired(p_route routes) returns boolean
+language sql stable
+as $$
+    select case p_route.kind
+        when 'credential' then p_route.found_at < statement_timestamp() - interval '30 days'
+        when 'login'      then p_route.found_at < statement_timestamp() - interval '10 seconds'
+        else false end
+$$;
 
 
 -- Raises the error of a shard as the shard raised it, without the prefixes that PL/Proxy adds.
