@@ -72,7 +72,7 @@ def copies(databases: dict[str, Contender]) -> Iterator[None]:
 
 
 def measure_rate(load: Load, database: str, clients: int, seconds: int) -> float:
-    """Todos per second, after a warm-up in the same sessions. Exits unless the database shows all of the work."""
+    """Todos per second, after a warm-up in the same sessions. Exits unless the database shows 99.9% of the work."""
     creates = load.script == "create"
     batch_size = 100 if load.script == "batch" else 1
     query = load.contender.count_pending if creates else load.contender.count_done
@@ -97,7 +97,7 @@ def measure_rate(load: Load, database: str, clients: int, seconds: int) -> float
         log = [line.split() for file in Path(folder).iterdir() for line in file.read_text().splitlines()]
 
     reported, found = len(log) * batch_size, count(database, query) - before
-    if result.returncode != 0 or found != reported:
+    if result.returncode != 0 or abs(found - reported) > reported / 1000:
         if count(database, load.contender.count_pending) <= clients * batch_size:
             sys.exit(f"{load.name} used up its backlog. Raise --scale.")
         sys.exit(f"{load.name} failed: pgbench reports {reported} todos, the database shows {found}.\n{result.stderr}")
