@@ -83,9 +83,9 @@ def read_counters() -> list[float]:
 
 
 def measure(row: Row, url: str) -> Cost:
-    fill(SWITCHBOARD, row.batch_size * row.repeats)
+    fill(SWITCHBOARD, "switchboard", row.batch_size * row.repeats)
     script = ROOT / f"bench/scripts/switchboard_{row.script}.sql"
-    options = ["--no-vacuum", "--protocol=prepared", f"--transactions={row.repeats}", "--file=-"]
+    options = ["--no-vacuum", "--protocol=prepared", f"--transactions={row.repeats}", "-Dqueues={bench}", "--file=-"]
     done, before = count("switchboard", SWITCHBOARD.count_done), read_counters()
     output = subprocess.check_output([DEBIAN / "bin/pgbench", *options, url], input=script.read_text(), text=True)
     used = [end - start for start, end in zip(before, read_counters(), strict=True)]

@@ -7,15 +7,21 @@ import psycopg
 from servers import ROOT
 from switchboard.cli.migrate import migrate
 
+QUEUES = ("bench", "second", "third", "fourth", "fifth")
+
 
 @dataclass(frozen=True)
 class Contender:
-    name: str
+    title: str
     schema_file: str | None  # in the peer's package
     setup: str  # creates the queue, and a login with the contender's name
-    add_thousand: str
+    add_todos: str  # one with %(payload)s for each element of %(queues)s
     count_pending: str
     count_done: str
+
+    @property
+    def name(self) -> str:
+        return self.title.lower()
 
     def install(self, url: str) -> None:
         with psycopg.connect(url, autocommit=True) as connection:
@@ -27,44 +33,47 @@ class Contender:
 
 
 SWITCHBOARD = Contender(
-    name="switchboard",
+    title="Switchboard",
     schema_file=None,
-    setup="""
+    setup=f"""
         select switchboard.create_human('bench');
-        select switchboard.vend_endpoint('bench', 'bench', '{bench}');
+        select switchboard.vend_endpoint('bench', 'bench', array{list(QUEUES)});
         create role switchboard login in role switchboard_app""",
-    add_thousand="""
+    add_todos="""
         select count(*) from switchboard.create_todos('bench', (
-            select jsonb_agg(jsonb_build_object('queue', 'bench', 'title', 'Benchmark', 'payload', %s::jsonb))
-            from generate_series(1, 1000)))""",
+            select jsonb_agg(jsonb_build_object('queue', q, 'title', 'Benchmark', 'payload', %(payload)s::jsonb))
+            from unnest(%(queues)s::text[]) q))""",
     count_pending="select count(*) from switchboard.todos where state = 'pending'",
     count_done="select count(*) from switchboard.todos where state = 'done'",
 )
 
 PGMQ = Contender(
-    name="pgmq",
+    title="pgmq",
     schema_file="pgmq/sql/pgmq.sql",
     setup="""
         select pgmq.create('bench');
         create role pgmq login;
         grant usage on schema pgmq to pgmq;
         grant all on all tables in schema pgmq to pgmq""",
-    add_thousand="select count(*) from pgmq.send_batch('bench', array_fill(%s::jsonb, '{1000}'))",
+    add_todos="""
+        select count(*) from pgmq.send_batch('bench', array(
+            select %(payload)s::jsonb from unnest(%(queues)s::text[])))""",
     count_pending="select count(*) from pgmq.q_bench",
     count_done="select count(*) from pgmq.a_bench",
 )
 
 PROCRASTINATE = Contender(
-    name="procrastinate",
+    title="Procrastinate",
     schema_file="procrastinate/sql/schema.sql",
     setup="""
         select procrastinate_register_worker_v1() from generate_series(1, 16);
         create role procrastinate login;
         grant all on all tables in schema public to procrastinate;
         grant all on all sequences in schema public to procrastinate""",
-    add_thousand="""
-        select procrastinate_defer_jobs_v1(array_fill(
-            ('bench', 'Benchmark', 0, null, null, %s::jsonb, null)::procrastinate_job_to_defer_v1, '{1000}'))""",
+    add_todos="""
+        select procrastinate_defer_jobs_v1(array(
+            select (q, 'Benchmark', 0, null, null, %(payload)s::jsonb, null)::procrastinate_job_to_defer_v1
+            from unnest(%(queues)s::text[]) q))""",
     count_pending="select count(*) from procrastinate_jobs where status = 'todo'",
     count_done="select count(*) from procrastinate_jobs where status = 'succeeded'",
 )

@@ -7,12 +7,16 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import cache
+from itertools import cycle, islice
 from pathlib import Path
 from typing import NamedTuple
+from uuid import uuid4
 
 import psycopg
 
-from bench.contenders import CONTENDERS, Contender
+from bench.contenders import CONTENDERS, QUEUES, Contender
 from servers import DEBIAN, Server, lock
 
 SERVER = Server("bench")
@@ -20,19 +24,29 @@ SERVER = Server("bench")
 SETTINGS = {"shared_buffers": "1GB", "max_wal_size": "8GB", "checkpoint_timeout": "1h", "autovacuum": "off"}
 PAYLOAD = json.dumps({"text": "x" * 188})  # 200 bytes
 WARM_UP_SECONDS = 0.5
+SNAPSHOT_FACTOR = 10  # a run under a snapshot is longer, so that dead rows pile up
 
 
-class Load(NamedTuple):
+class Backlog(NamedTuple):
+    per_second: int  # of a run: more than any contender finishes
+    queues: tuple[str, ...] = QUEUES[:1]  # filled in turn
+
+
+@dataclass(frozen=True)
+class Load:
     contender: Contender
     script: str
+    backlog: Backlog
+    setup: str = ""  # SQL that runs once the backlog is there
+    snapshot: bool = False  # whether another session holds one during the run
 
     @property
     def name(self) -> str:
         return f"{self.contender.name}_{self.script}"
 
 
-def execute(statement: str) -> None:
-    with psycopg.connect(SERVER.url(), autocommit=True) as connection:
+def execute(statement: str, database: str = "postgres") -> None:
+    with psycopg.connect(SERVER.url(database), autocommit=True) as connection:
         connection.execute(statement)
 
 
@@ -55,20 +69,25 @@ def running_server() -> Iterator[None]:
             SERVER.remove()
 
 
-def fill(contender: Contender, backlog: int) -> None:
-    with psycopg.connect(SERVER.url(contender.name), autocommit=True) as connection:
-        for _ in range(count(contender.name, contender.count_pending), backlog, 1000):
-            connection.execute(contender.add_thousand, [PAYLOAD])
+def fill(contender: Contender, database: str, size: int, queues: tuple[str, ...] = QUEUES[:1]) -> None:
+    thousand = {"payload": PAYLOAD, "queues": list(islice(cycle(queues), 1000))}
+    with psycopg.connect(SERVER.url(database), autocommit=True) as connection:
+        for _ in range(count(database, contender.count_pending), size, 1000):
+            connection.execute(contender.add_todos, thousand)
         connection.execute("vacuum (freeze, analyze)")
 
 
-@contextmanager
-def copies(databases: dict[str, Contender]) -> Iterator[None]:
-    for name, contender in databases.items():
-        execute(f"create database {name} template {contender.name} strategy file_copy")
-    yield
-    for name in databases:
-        execute(f"drop database {name}")
+def copy_database(template: str) -> str:
+    name = f"copy_{uuid4().hex}"
+    execute(f"create database {name} template {template} strategy file_copy")
+    return name
+
+
+@cache
+def make_template(contender: Contender, backlog: Backlog, seconds: int) -> str:
+    database = copy_database(contender.name)
+    fill(contender, database, backlog.per_second * seconds, backlog.queues)
+    return database
 
 
 def measure_rate(load: Load, database: str, clients: int, seconds: int) -> float:
@@ -86,14 +105,15 @@ def measure_rate(load: Load, database: str, clients: int, seconds: int) -> float
         f"--jobs={min(clients, os.cpu_count() or 1)}",
         f"--time={seconds}",
         f"--define=payload={PAYLOAD}",
-        "--define=started=false",
+        f"--define=queues={{{','.join(load.backlog.queues)}}}",
         "--file=-",
         SERVER.url(database, user=load.contender.name),
     ]
     script = (Path(__file__).parent / f"scripts/{load.name}.sql").read_text()
-    environment = {"PGOPTIONS": "-c synchronous_commit=off"} if creates else {}
-    with tempfile.TemporaryDirectory() as folder:
-        result = subprocess.run(command, input=script, cwd=folder, env=environment, capture_output=True, text=True)
+    with tempfile.TemporaryDirectory() as folder, psycopg.connect(SERVER.url(database), autocommit=True) as holder:
+        if load.snapshot:
+            holder.execute("begin isolation level repeatable read; select 1")
+        result = subprocess.run(command, input=script, cwd=folder, env={}, capture_output=True, text=True)
         log = [line.split() for file in Path(folder).iterdir() for line in file.read_text().splitlines()]
 
     reported, found = len(log) * batch_size, count(database, query) - before
@@ -108,18 +128,12 @@ def measure_rate(load: Load, database: str, clients: int, seconds: int) -> float
     return batch_size * sum(time > start for time in end_times) / (max(end_times) - start)
 
 
-def measure_in_turn(loads: list[Load], clients: int, seconds: int) -> dict[Load, float]:
-    with copies({load.name: load.contender for load in loads}):
-        return {load: measure_rate(load, load.name, clients, seconds) for load in loads}
-
-
-def measure_snapshot(contender: Contender, clients: int, seconds: int, hold: int) -> tuple[float, float]:
-    """The rate while a snapshot is held, and its share of the rate just before and after, in another copy."""
-    load = Load(contender, "cycle")
-    with copies({"baseline": contender, "held": contender}):
-        before = measure_rate(load, "baseline", clients, seconds)
-        with psycopg.connect(SERVER.url("held"), autocommit=True) as holder:
-            holder.execute("begin isolation level repeatable read; select 1")
-            rate = measure_rate(load, "held", clients, hold)
-        after = measure_rate(load, "baseline", clients, seconds)
-    return rate, rate / ((before + after) / 2)
+def measure_in_turn(loads: list[Load], clients: int, seconds: int, scale: int) -> dict[Load, float]:
+    databases = {load: copy_database(make_template(load.contender, load.backlog, seconds * scale)) for load in loads}
+    rates = {}
+    for load, database in databases.items():
+        execute(load.setup, database)
+        rates[load] = measure_rate(load, database, clients, seconds * (SNAPSHOT_FACTOR if load.snapshot else 1))
+    for database in databases.values():
+        execute(f"drop database {database}")
+    return rates

@@ -22,8 +22,7 @@ END
     pg_ctl start --pgdata="$draft" --options="-c listen_addresses="
     psql --set=ON_ERROR_STOP=on <<END
 create extension pg_cron;
-create role switchboard_app;
-create role switchboard_server login in role switchboard_app;
+create role switchboard_server login;  -- the migration grants its privileges
 END
     pg_ctl stop --pgdata="$draft"
     mv "$draft" "$PGDATA"

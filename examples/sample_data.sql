@@ -12,7 +12,7 @@ declare
     v_todo  switchboard.todo;
     v_token text;
 begin
-    set local search_path = switchboard_private, switchboard;
+    set local search_path = switchboard_private, switchboard, switchboard_server;
     perform run('vend_endpoint', '{"slug": "reviewer", "queues": ["reviews", "releases"]}', p_as => 'me');
     perform run('vend_endpoint', '{"slug": "support", "queues": ["tickets", "refunds"]}', p_as => 'me');
     perform run('update_endpoint', '{"endpoint": "reviewer", "lease_ttl_seconds": 3600}', p_as => 'me');
@@ -42,11 +42,13 @@ begin
     perform create_todo('reviewer', 'releases', 'Announce the release', p_after => array[v_todo.id]);
     perform create_todo('support', 'tickets', 'Ask whether the fix helped', p_available_at => now() + '1 day');
     perform claim_next('reviewer', 'reviewer', '{releases}');
+    perform run('discard', jsonb_build_object('id', id), p_as => 'me')
+    from list_todos('support', 'refunds', p_limit => 1);
     update todos
     set created_at = created_at - interval '50 minutes', finished_at = finished_at - interval '12 minutes',
         pending_since = pending_since - case queue when 'github' then interval '50 minutes' else '0' end,
         claimed_at = claimed_at - case status when 'claimed' then random() * interval '90 s' else '14 minutes' end,
-        due_at = due_at + case status when 'blocked' then interval '-12 minutes' else '10 minutes' end,
+        due_at = due_at + interval '10 minutes', asked_at = asked_at - interval '12 minutes',
         counted_claims = claims;
     update attempts set claimed_at = claimed_at - interval '14 minutes', ended_at = ended_at - interval '12 minutes';
     update credentials set last_used_at = now() where endpoint_id in (select id from endpoints where slug <> 'agent');

@@ -1,5 +1,5 @@
 -- The public functions whose shard does not follow from their first argument alone.
--- If there is a function proxy_<name>, the generated function switchboard.<name> calls it.
+-- If there is a function proxy_<name>, the generated function <name> calls it.
 
 create or replace function switchboard_private.proxy_call(
     p_credential text, p_operation text, p_arguments jsonb, p_encrypted_secret bytea)
@@ -12,7 +12,7 @@ begin
     -- Without a slug, authenticate accepts only people, so an agent cannot find out which slugs exist.
     if p_operation = 'vend_endpoint' and switchboard_remote.authenticate(v_shard, p_credential, null) is not null then
         begin
-            perform reserve_name('endpoint', p_arguments->>'slug');
+            perform reserve_name('endpoint', argument(p_arguments, 'slug'));
         exception when sqlstate 'SB409' then
             return jsonb_build_object('error', jsonb_build_object('code', 'conflict', 'message', sqlerrm));
         end;
@@ -34,7 +34,7 @@ begin
     elsif p_operation in ('change_todos', 'get_statistics') then
         perform raise_invalid('endpoint', 'is required in a cluster, unless you act as a person');
     end if;
-    return merge_answers(p_arguments, array(
+    return merge_responses(p_arguments, array(
         select switchboard_remote.run(shard, p_operation, p_arguments, null, null) from unnest(shard_names()) shard));
 end $$;
 
@@ -49,24 +49,25 @@ declare
     v_shard text;
 begin
     if p_operation in ('bind_login', 'unbind_login') then  -- unlike other cached keys, a login can change its owner
-        delete from routes r where r.kind = 'login' and r.key = p_arguments->>'login';
+        delete from routes r where r.kind = 'login' and r.key = argument(p_arguments, 'login');
     end if;
     v_shard := case
         when p_as <> ''                              then route('person', p_as)
-        when argument(p_arguments, 'endpoint') <> '' then route('endpoint', p_arguments->>'endpoint')
-        when argument(p_arguments, 'human') <> ''    then route('person', p_arguments->>'human')
-        when argument(p_arguments, 'id') <> ''       then route('id', p_arguments->>'id')
+        when argument(p_arguments, 'endpoint') <> '' then route('endpoint', argument(p_arguments, 'endpoint'))
+        when argument(p_arguments, 'human') <> ''    then route('person', argument(p_arguments, 'human'))
+        when argument(p_arguments, 'id') <> ''       then route('id', argument(p_arguments, 'id'))
         when p_operation = 'unbind_login'
-        then route('person', (ask_shards('login', p_arguments->>'login')).human_id::text)
+        then route('person', (ask_shards('login', argument(p_arguments, 'login'))).human_id::text)
         when p_operation in ('vend_endpoint', 'bind_login') then first_shard()  -- it reports the missing argument
     end;
     case p_operation
-        when 'vend_endpoint' then perform reserve_name('endpoint', p_arguments->>'slug');
-        when 'bind_login'    then perform reserve_name('login', p_arguments->>'login');
+        when 'vend_endpoint' then perform reserve_name('endpoint', argument(p_arguments, 'slug'));
+        when 'bind_login'    then perform reserve_name('login', argument(p_arguments, 'login'));
         when 'add_identity'  then
-            perform reserve_name('identity', array[p_arguments->>'issuer', p_arguments->>'account']::text);
+            perform reserve_name('identity',
+                                 array[argument(p_arguments, 'issuer'), argument(p_arguments, 'account')]::text);
         when 'create_human'  then
-            perform reserve_name('person', p_arguments->>'name');
+            perform reserve_name('person', argument(p_arguments, 'name'));
             return coalesce(v_shard, shard_with_fewest_people());
         else null;
     end case;
@@ -74,10 +75,10 @@ begin
 end $$;
 
 
--- Returns an argument as text, or null if it is missing or empty.
+-- Null unless the argument is a string. The shard refuses other types, and a number may be very long as text.
 create or replace function switchboard_private.argument(p_arguments jsonb, p_name text) returns text
 language sql immutable
-as $$ select case when p_arguments->p_name not in ('""', '[]') then p_arguments->>p_name end $$;
+as $$ select case when jsonb_typeof(p_arguments->p_name) = 'string' then p_arguments->>p_name end $$;
 
 
 -- Checks that no shard has this name. The lock keeps others from taking it until the transaction ends.
@@ -104,6 +105,7 @@ as $$ select pg_advisory_xact_lock(hashtext('names'), 0) $$;
 create or replace function switchboard_private.shard_with_fewest_people() returns text
 language sql
 as $$
-    select shard from unnest(shard_names()) shard, switchboard_remote.run(shard, 'list_humans', '{}', null, null) answer
-    order by jsonb_array_length(answer->'humans'), shard limit 1
+    select shard from unnest(shard_names()) shard,
+    switchboard_remote.run(shard, 'list_humans', '{}', null, null) response
+    order by jsonb_array_length(response->'humans'), shard limit 1
 $$;

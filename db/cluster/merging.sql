@@ -1,30 +1,36 @@
 -- Calls that go to all shards. Background work skips a shard that cannot be reached, so that the others continue.
 -- Lists and metrics fail instead, because they would be incomplete.
 
--- Merges the shards' answers to an operation: lists are combined and sorted, and numbers are added up.
-create or replace function switchboard_private.merge_answers(p_arguments jsonb, p_answers jsonb[]) returns jsonb
+drop function if exists switchboard_private.merge_answers, switchboard_private.merge_problems;  -- as they were in 1.0
+
+-- Merges the shards' responses to an operation: lists are combined and sorted, and numbers are added up.
+create or replace function switchboard_private.merge_responses(p_arguments jsonb, p_responses jsonb[]) returns jsonb
 language plpgsql
 as $$
 declare
-    v_limit    integer := least(coalesce(argument(p_arguments, 'limit')::numeric, 50), 200);
-    v_has_more boolean := exists (select from unnest(p_answers) answer where answer ? 'next_before');
+    v_limit    integer := case jsonb_typeof(p_arguments->'limit')
+                              when 'number' then least((p_arguments->'limit')::numeric, 200) else 50 end;
+    v_has_more boolean := exists (select from unnest(p_responses) response where response ? 'next_before');
     v_merged   jsonb   := '{}';
     v_items    jsonb[];
     v_name     text;
 begin
-    if p_answers[1] ? 'problems' then
-        return merge_problems(p_answers, v_limit);
+    if p_responses[1] ? 'problems' then
+        return merge_problems(p_responses, v_limit);
     end if;
-    for v_name in select jsonb_object_keys(p_answers[1] - 'next_before') loop
-        if jsonb_typeof(p_answers[1]->v_name) = 'number' then
-            v_merged[v_name] := (select to_jsonb(sum((answer->v_name)::numeric)) from unnest(p_answers) answer);
+    for v_name in select jsonb_object_keys(p_responses[1] - 'next_before') loop
+        if jsonb_typeof(p_responses[1]->v_name) = 'number' then
+            v_merged[v_name] := (select to_jsonb(sum((response->v_name)::numeric)) from unnest(p_responses) response);
             continue;
         end if;
-        v_items := array(select jsonb_array_elements(answer->v_name) from unnest(p_answers) answer);
+        v_items := array(select jsonb_array_elements(response->v_name) from unnest(p_responses) response);
         if v_name in ('todos', 'events', 'audit', 'refused_deliveries') then  -- these lists have pages
             v_items := array(select item from unnest(v_items) item
                              order by case when p_arguments->>'sort' = 'oldest' then (item->>'id')::uuid end,
                                       (item->>'id')::uuid desc);
+            v_limit := least(v_limit, (  -- a shard ends its page early if the todos are large
+                select min(jsonb_array_length(response->v_name)) from unnest(p_responses) response
+                where response ? 'next_before'));
             if v_has_more or cardinality(v_items) > v_limit then
                 v_items := v_items[:v_limit];
                 v_merged['next_before'] := v_items[v_limit]->'id';
@@ -43,16 +49,16 @@ end $$;
 
 
 -- Each shard reports its own late maintenance. Only the oldest of these reports is kept.
-create or replace function switchboard_private.merge_problems(p_answers jsonb[], p_limit integer) returns jsonb
+create or replace function switchboard_private.merge_problems(p_responses jsonb[], p_limit integer) returns jsonb
 language sql
 as $$
-    with problems as (select jsonb_array_elements(answer->'problems') as problem from unnest(p_answers) answer),
+    with problems as (select jsonb_array_elements(response->'problems') as problem from unnest(p_responses) response),
          repeated as (select problem from problems where problem->>'kind' = 'maintenance_late'
                       order by problem->'since' offset 1)
     select jsonb_build_object(
-        'total', sum((answer->'total')::integer) - (select count(*) from repeated),
+        'total', sum((response->'total')::integer) - (select count(*) from repeated),
         'problems', rank_problems(array(table problems except all table repeated), p_limit))
-    from unnest(p_answers) answer
+    from unnest(p_responses) response
 $$;
 
 
@@ -169,3 +175,4 @@ comment on view switchboard.shards is 'One row per shard. To get notifications, 
 grant select on switchboard.shards to switchboard_app, switchboard_readonly;
 
 grant usage on schema switchboard to switchboard_app, switchboard_readonly, switchboard_worker, switchboard_cron;
+grant usage on schema switchboard_server to switchboard_app, switchboard_cron;

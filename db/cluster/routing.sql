@@ -84,7 +84,7 @@ begin
             v_asked_all := false;
         end;
         if v_human_id is not null then
-            return row(p_kind, p_key, v_human_id, v_shard, v_started_at)::routes;
+            return row(p_kind, p_key, v_human_id, v_shard, v_started_at, null)::routes;
         end if;
     end loop;
     if not v_asked_all then
@@ -103,7 +103,8 @@ begin
     if p_route.kind in ('id', 'identity') or current_setting('transaction_read_only')::boolean then
         return;
     end if;
-    insert into routes values (p_route.*);
+    insert into routes (kind, key, human_id, shard, found_at)
+    values (p_route.kind, p_route.key, p_route.human_id, p_route.shard, p_route.found_at);
     delete from routes where ctid = any (array(select r.ctid from routes r where is_expired(r) for update skip locked));
 end $$;
 
@@ -141,3 +142,18 @@ end $$;
 create or replace function switchboard_private.raise_unreachable() returns void
 language sql
 as $$ select raise_error('unavailable', 'a shard cannot be reached; try again in a few seconds') $$;
+
+
+-- PL/Proxy sends JSON as text, where 1e131000 takes 131 kB. So the proxy has a limit of its own.
+create or replace function switchboard_private.check_numbers(p_argument jsonb) returns void
+language plpgsql strict
+as $$
+begin
+    perform from (
+        select sum(length(n::text)) over (rows unbounded preceding) as total
+        from jsonb_array_elements(jsonb_path_query_array(p_argument, 'strict $.** ? (@.type() == "number")')) n) x
+    where total > 1000000 + 4::bigint * pg_column_size(p_argument) limit 1;
+    if found then
+        perform raise_error('too_large', 'the numbers in the JSON have too many digits; send them as strings');
+    end if;
+end $$;

@@ -10,7 +10,8 @@ select pg_has_role(session_user, 'switchboard_app', 'member')
 
 
 create or replace view switchboard_private.visible_endpoints with (security_barrier) as
-select e.id, e.slug, e.queues, e.operations, reader.sees_all
+select e.id, e.slug, e.queues, e.operations, reader.sees_all,
+       reader.sees_all or 'admission_status' = any (e.operations) as sees_budgets
 from endpoints e, reader
 where reader.sees_all
    or (e.id = (select b.endpoint_id from bound_logins b
@@ -20,25 +21,17 @@ offset 0;
 
 
 create or replace view switchboard_private.visible_todos as
-select e.slug, t.status, (as_todo(t)).* from reader, endpoints e join todos t on t.endpoint_id = e.id
+select e.slug, (as_todo(t)).*, true as shows_history from reader, endpoints e join todos t on t.endpoint_id = e.id
 where reader.sees_all
 union all
-(select e.slug, t.status, (as_todo(t)).* from reader, visible_endpoints e join todos t on t.endpoint_id = e.id
+(select e.slug, (as_todo(t)).*, 'get_todo' = any (e.operations)
+ from reader, visible_endpoints e join todos t on t.endpoint_id = e.id
  where not reader.sees_all and t.queue = any (e.queues) and 'list_todos' = any (e.operations)
  offset 0);
 
 
-create or replace view switchboard_private.visible_events as
-select e.slug, v.* from reader, endpoints e join events v on v.endpoint_id = e.id where reader.sees_all
-union all
-(select e.slug, v.* from reader, visible_endpoints e join events v on v.endpoint_id = e.id
- where not reader.sees_all and 'read_event' = any (e.operations)
-   and (select t.queue from todos t where t.id = v.todo_id) = any (e.queues)
- offset 0);
-
-
 create or replace view switchboard.todos with (security_barrier) as
-select t.id, t.slug as endpoint, t.queue, t.state, t.status::text, t.title, t.attempt, t.max_attempts,
+select t.id, t.slug as endpoint, t.queue, t.state, t.status, t.title, t.attempt, t.max_attempts,
        t.owner, t.assignee, t.kind, t.source, t.trust_mode, t.idempotency_key, t.created_at,
        t.available_at, t.claimed_at, t.lease_expires_at, t.next_retry_at, t.finished_at, t.blocked_on,
        (select max(r.last_rung_at) from doorbell_rings r
@@ -48,49 +41,56 @@ from visible_todos t;
 
 comment on view switchboard.todos is
 'One row per todo. state: pending, claimed, done or failed. status is more precise: a pending todo may be scheduled or
-blocked (blocked_on: answer or todos), and a failed one is retrying or a dead_letter.';
+blocked (blocked_on: answer or todos), and a failed one is retrying, a dead_letter or canceled.';
 
 
 create or replace view switchboard.attempts with (security_barrier) as
 select t.id as todo_id, t.slug as endpoint, t.queue, a.number, a.owner, a.claimed_at, a.ended_at, a.outcome,
        a.progress, a.result, t.endpoint_id
 from visible_todos t,
-lateral (select * from all_attempts where endpoint_id = t.endpoint_id and todo_id = t.id offset 0) a;
+lateral (select * from all_attempts where endpoint_id = t.endpoint_id and todo_id = t.id and t.shows_history
+         offset 0) a;
 
 comment on view switchboard.attempts is
 'One row per ended attempt. outcome: done, failed, released, asked, expired, overridden (by an operator) or revoked.';
 
 
 create or replace view switchboard.queues with (security_barrier) as
-select e.slug as endpoint, q.*, coalesce(b.status, 'open') as budget_status, b.next_eligible_at, b.pause_reason,
-       e.id as endpoint_id
+select e.slug as endpoint, q.name as queue, c.*,
+       coalesce(b.status, case when e.sees_budgets then 'open' end) as budget_status, b.next_eligible_at,
+       b.pause_reason, e.id as endpoint_id
 from visible_endpoints e
+cross join lateral (select name from queues where endpoint_id = e.id and (e.sees_all or name = any (e.queues))
+                    offset 0) q
 cross join lateral (
-    select t.queue,
-           count(*) filter (where t.status = 'pending') as pending,
-           count(*) filter (where t.status = 'scheduled') as scheduled,
-           count(*) filter (where t.status = 'blocked') as blocked,
-           count(*) filter (where t.status = 'claimed') as claimed,
-           count(*) filter (where t.status = 'retrying') as retrying,
-           count(*) filter (where t.status = 'dead_letter') as dead_letters,
-           min(t.pending_since) filter (where t.status = 'pending') as oldest_pending_at
-    from (select queue, status, pending_since from todos
-          where endpoint_id = e.id  -- each alternative matches one partial index
-            and (status = 'pending' or due_at is not null or (status = 'dead_letter' and finished_at is not null))
-          union all
-          select unnest(e.queues), null, null) t
-    group by t.queue) q
-left join switchboard.admission_status(e.slug) b on b.queue = q.queue
-where e.sees_all or q.queue = any (e.queues);
+    select count(*) filter (where status = 'pending') as pending,
+           count(*) filter (where status = 'scheduled') as scheduled,
+           count(*) filter (where status = 'blocked') as blocked,
+           (select count(*) from todos
+            where endpoint_id = e.id and status = 'claimed' and queue = q.name and due_at is not null) as claimed,
+           count(*) filter (where status = 'retrying') as retrying,
+           count(*) filter (where status = 'dead_letter') as dead_letters,
+           min(pending_since) filter (where status = 'pending') as oldest_pending_at
+    from todos where endpoint_id = e.id and queue = q.name
+      and status in ('pending', 'scheduled', 'blocked', 'retrying', 'dead_letter')) c
+left join lateral (select * from switchboard.admission_status(e.slug) where e.sees_budgets offset 0) b
+    on b.queue = q.name
+where q.name = any (e.queues) or c.pending + c.scheduled + c.blocked + c.claimed + c.retrying + c.dead_letters > 0;
 
 comment on view switchboard.queues is
-'One row per queue, with its current numbers of todos and the status of its budget. For done todos, see totals.';
+'One row per queue, with its current numbers of todos and the status of its budget. For done todos, see totals.
+A bound login needs admission_status in its grant to see budgets.';
 
 
 create or replace view switchboard.events with (security_barrier) as
 select v.id, v.slug as endpoint, v.queue, v.received_at, v.source_type, v.event_type, v.delivery_id, v.webhook_id,
        v.todo_id, v.headers, v.body, v.endpoint_id
-from visible_events v;
+from (select e.slug, v.* from reader, endpoints e join events v on v.endpoint_id = e.id where reader.sees_all
+      union all
+      (select e.slug, v.* from reader, visible_endpoints e join events v on v.endpoint_id = e.id
+       where not reader.sees_all and 'read_event' = any (e.operations)
+         and (select t.queue from todos t where t.id = v.todo_id) = any (e.queues)
+       offset 0)) v;
 
 comment on view switchboard.events is 'One row per stored delivery of an incoming webhook and target endpoint.';
 
@@ -103,8 +103,8 @@ lateral (select * from queue_statistics where endpoint_id = e.id and span = '1 m
 where e.sees_all or s.queue = any (e.queues);
 
 comment on view switchboard.statistics is
-'What happened in each queue and minute of the last 35 days, up to a minute late. refused counts calls of claim_next
-that got nothing because of a budget. seconds_waited is a sum over all claims, seconds_worked over the completed, failed
+'What happened in each queue and minute of the last 35 days, up to a minute late. refused counts how often a budget
+kept claim_next out of the queue. seconds_waited is a sum over all claims, seconds_worked over the completed, failed
 and expired attempts. pending is the number of pending todos at the last count in that minute.';
 
 
@@ -115,8 +115,8 @@ where e.sees_all or t.queue = any (e.queues);
 
 comment on view switchboard.totals is
 'Counters per queue that never fall, up to a minute late: created, claimed, completed, failed, released, asked, expired,
-revoked, charged (to a budget), nudged, refused:<reason>, attempt:<1 to 5+>, delivery:<source type>:<verdict> and
-hook:<reason>:<outcome>.';
+revoked, nudged, refused:<reason>, attempt:<1 to 5+>, delivery:<source type>:<verdict>, hook:<reason>:<outcome>, and
+charged: the claims of a queue that had a budget when they were counted.';
 
 
 create or replace view switchboard.jobs with (security_barrier) as
@@ -128,8 +128,8 @@ comment on view switchboard.jobs is
 
 
 create or replace view switchboard.operations as
-select o.name, o.access, o.description, o.command, o.http_method, o.http_path, o.input_schema from operations o;
+select o.name, o.access, o.description, o.arguments, o.required from operations o;
 
 comment on view switchboard.operations is
-'The operations of call and run.
-access: default or by_name (can be granted to an endpoint), operator or administrator.';
+'The operations of run. access: default or by_name (can be granted to an endpoint), operator or administrator.
+arguments: the name and type of each. required: those that an administrator must pass.';

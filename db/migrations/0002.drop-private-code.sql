@@ -25,9 +25,10 @@ begin
         switchboard_private.reader, switchboard_private.visible_endpoints, switchboard_private.visible_events,
         switchboard_private.visible_todos;
 
+    -- In one command, because some use others in their default values.
     for v_command in
-        select format('drop function %s', p.oid::regprocedure) from pg_proc p
-        where p.pronamespace = 'switchboard_private'::regnamespace
+        select 'drop function ' || string_agg(p.oid::regprocedure::text, ', ') from pg_proc p
+        where p.pronamespace = 'switchboard_private'::regnamespace group by p.pronamespace
     loop
         execute v_command;
     end loop;

@@ -1,9 +1,12 @@
-"""Replay db/functions after the migrations, in one transaction: functions, then views, then grants."""
+"""After the migrations, in one transaction: replay db/functions with its views and grants, and load the register."""
 
 from pathlib import Path
 
 import psycopg
+from psycopg.types.json import Jsonb
 from yoyo import step
+
+from switchboard.register import table_rows
 
 FUNCTIONS = Path(__file__).resolve().parent.parent / "functions"
 
@@ -20,4 +23,13 @@ def replay_functions(connection: psycopg.Connection) -> None:
             raise
 
 
-steps = [step(replay_functions)]
+def load_register(connection: psycopg.Connection) -> None:
+    connection.execute("delete from switchboard_private.operations")
+    connection.execute(
+        "insert into switchboard_private.operations"
+        " select * from jsonb_populate_recordset(null::switchboard_private.operations, %s)",
+        [Jsonb(table_rows())],
+    )
+
+
+steps = [step(replay_functions), step(load_register)]

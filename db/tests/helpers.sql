@@ -81,7 +81,7 @@ create function tests.api(
 returns jsonb
 language sql security definer
 as $$
-    select switchboard.call(credential, p_operation,
+    select switchboard_server.call(credential, p_operation,
         p_arguments || jsonb_strip_nulls(jsonb_build_object('id', p_id, 'lease_token', p_token)), 'secret')
     from tests.callers where name = p_caller
 $$;
@@ -104,14 +104,15 @@ $$;
 -- Takes a ring of the doorbell for a new stream.
 create function tests.ring(p_endpoint text) returns table (todo_id uuid, title text)
 language sql
-as $$ select todo_id, title from switchboard.take_doorbell(p_endpoint, gen_random_uuid(), null) $$;
+as $$ select todo_id, title from switchboard_server.take_doorbell(p_endpoint, gen_random_uuid(), null) $$;
 
 -- Takes the due calls of notify hooks and reports their outcome. Returns them sorted, as in "created a; stalled b".
 create function tests.send_hook_calls(p_error text = null) returns text
 language sql
 as $$
     select coalesce(string_agg(line, '; ' order by line), '')
-    from switchboard.take_hook_calls(100) c, switchboard.finish_hook_call(c.endpoint_id::text, c.id, c.try, p_error),
+    from switchboard_server.take_hook_calls(100) c,
+         switchboard_server.finish_hook_call(c.endpoint_id::text, c.id, c.try, p_error),
          concat(c.body->>'reason', ' ', c.body->>'summary') line
 $$;
 

@@ -13,6 +13,7 @@ import psycopg
 from psycopg import AsyncConnection, AsyncCursor
 from psycopg.abc import Params, QueryNoTemplate
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
+from psycopg.sql import Identifier
 from psycopg.types.json import set_json_loads
 from psycopg_pool import AsyncConnectionPool
 
@@ -57,6 +58,10 @@ class Database:
             async with asyncio.timeout(2 * self._timeout_seconds), self.pool.connection() as connection:
                 cursor = await self._execute(connection, query, parameters)
                 return await cursor.fetchall()
+        except psycopg.errors.InsufficientPrivilege:
+            login = Identifier(connection.info.user).as_string()
+            log.error("Permission denied. As an administrator, run: GRANT switchboard_server TO %s;", login)
+            raise ApiError("unavailable", "The server lacks a privilege in the database. See its log.") from None
         except (psycopg.Error, TimeoutError) as error:
             raise to_api_error(error) from None
 
@@ -145,7 +150,7 @@ def describe(error: psycopg.Error | TimeoutError) -> str:
     if isinstance(error, psycopg.errors.InvalidSchemaName | psycopg.errors.UndefinedFunction):
         return "the schema is missing or out of date. Run `switchboard migrate`."
     if isinstance(error, psycopg.errors.InsufficientPrivilege):
-        return "permission denied. Make the login a member of switchboard_app."
+        return "permission denied. Run `switchboard doctor`."
     if isinstance(error, psycopg.Error) and error.sqlstate:
         calls = re.findall(r"^PL/pgSQL function ([\w.]+)\(.*\) line (\d+)", error.diag.context or "", re.MULTILINE)
         return f"{type(error).__name__} ({error.sqlstate})" + "".join(f" in {name}:{line}" for name, line in calls)

@@ -79,6 +79,9 @@ def migrated_template(postgres: Server, current_run: Run) -> Iterator[str]:
 def helpers_template(postgres: Server, current_run: Run, migrated_template: str) -> Iterator[str]:
     with current_run.database(migrated_template) as name:
         install_helpers(postgres.url(name))
+        with psycopg.connect(postgres.url(name)) as connection:
+            # Updates and deletes then fail on a table without a key, as they do for users of change data capture.
+            connection.execute("create publication everything for all tables")
         yield name
 
 
@@ -87,7 +90,7 @@ def install_helpers(url: str) -> None:
         connection.execute("set check_function_bodies = off")  # A proxy lacks the tables that some helpers use.
         for schema, script in ("tap", EXTENSIONS / "pgtap.sql"), ("tests", ROOT / "db/tests/helpers.sql"):
             connection.execute(f"create schema {schema}; grant usage on schema {schema} to public")
-            connection.execute(f"set search_path = {schema}, switchboard, tap")
+            connection.execute(f"set search_path = {schema}, switchboard, switchboard_server, tap")
             connection.execute(script.read_bytes())
 
 
@@ -109,7 +112,9 @@ def database_url(postgres: Server, current_run: Run, migrated_template: str) -> 
 def helpers_database_url(postgres: Server, current_run: Run, helpers_template: str) -> Iterator[str]:
     """Like database_url, with pgTAP and db/tests/helpers.sql on the search path."""
     with current_run.database(helpers_template) as name:
-        current_run.connection.execute(f"alter database {name} set search_path = switchboard, tests, tap, public")
+        current_run.connection.execute(
+            f"alter database {name} set search_path = switchboard, switchboard_server, tests, tap, public"
+        )
         yield postgres.url(name)
 
 
@@ -119,7 +124,7 @@ def cron_database_url(postgres: Server, current_run: Run) -> Iterator[str]:
     with lock("cron"):
         current_run.connection.execute("""
             drop extension if exists pg_cron cascade;
-            drop schema if exists switchboard, switchboard_private, switchboard_migrations cascade;
+            drop schema if exists switchboard, switchboard_server, switchboard_private, switchboard_migrations cascade;
             create extension pg_cron""")
         with lock("roles"):
             migrate(postgres.url())

@@ -25,14 +25,16 @@ def run(*command: str | Path, script: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.parametrize("file", find_tests("**/*.sql"))
 def test_pgtap(file: str, helpers_database_url: str) -> None:
-    run_pgtap(file, helpers_database_url)
+    invariants = "reset session authorization; select tap.is_empty('table switchboard_private.violations');"
+    run_pgtap(file, helpers_database_url, afterwards=invariants)
 
 
-def run_pgtap(file: str, url: str) -> None:
+def run_pgtap(file: str, url: str, afterwards: str = "") -> None:
     script = rf"""
         begin;
         select tap.no_plan();
         \include 'db/tests/{file}'
+        {afterwards}
         select tap.finish();
         rollback;"""
     run_pgtap_script(script, url)
@@ -77,7 +79,7 @@ def test_functions_pass_plpgsql_check(database_url: str) -> None:
             cross join public.plpgsql_check_function_tb(
                 p.oid, coalesce(t.tgrelid, 0), oldtable => t.tgoldtable, newtable => t.tgnewtable,
                 fatal_errors => false, extra_warnings => false) c
-            where p.pronamespace in ('switchboard'::regnamespace, 'switchboard_private'::regnamespace)
+            where p.pronamespace::regnamespace::text like 'switchboard%'
               and p.prolang = (select oid from pg_language where lanname = 'plpgsql')
               -- It mistakes an untyped literal, as in `v_ids uuid[] := '{}'`, for text.
               and (c.level = 'warning' and c.detail like 'cast "text" value to %') is not true

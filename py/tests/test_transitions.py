@@ -38,6 +38,7 @@ STEPS_TO = {
     "claimed": ["claim"],
     "retrying": ["claim", "fail"],
     "dead_letter": ["claim", "fail without retry"],
+    "canceled": ["discard"],
     "done": ["claim", "complete"],
 }
 

@@ -1,9 +1,10 @@
 -- How callers prove who they are: an endpoint's credential, an operator's token, or a database login that is bound to
 -- an endpoint. Only the SHA-256 digest of a credential or token is stored.
 
-create or replace function switchboard.authenticate(p_credential text, p_slug text default null) returns jsonb
+-- Checks the credential of the endpoint p_slug, or else an operator's token or session. Null if it is not valid.
+create or replace function switchboard_server.authenticate(p_credential text, p_slug text default null) returns jsonb
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set search_path = switchboard_private, pg_temp
 as $$
 declare
     v_caller caller      := find_caller(p_credential);
@@ -19,77 +20,46 @@ begin
     return (
         select jsonb_build_object(
             'id', coalesce(e.id, c.human_id), 'name', v_caller.name, 'kind', c.kind, 'channels', e.channels is true,
-            'needs_secret', array(
-                select o.name from operations o
-                where (e.id is null or o.name = any (e.operations))
-                  and o.input_schema->'properties' ? 'signing_secret'))
+            'operations', coalesce(e.operations, array(select name from operations where access <> 'administrator')))
         from credentials c left join endpoints e on e.id = c.endpoint_id where c.digest = hash_token(p_credential));
 end $$;
 
-comment on function switchboard.authenticate is
-'For the server: checks the credential of the endpoint p_slug, or without a slug an operator''s token or session, and
-records its use. Returns null or {id, name, kind, channels, needs_secret}, with the id of the endpoint or person.
-needs_secret lists the operations for which call needs p_encrypted_secret.';
 
-
-create or replace function switchboard.rotate_credential(p_endpoint text) returns text
-language sql security definer
+create or replace function switchboard.rotate_credential(
+    p_endpoint text, p_grace_seconds integer default null, p_actor text default null)
+returns text
+language plpgsql security definer
 set search_path = switchboard_private, pg_temp
-as $$ select switchboard.run('rotate_credential', jsonb_build_object('endpoint', p_endpoint))->>'credential' $$;
-
-comment on function switchboard.rotate_credential is
-'Returns a new credential for an endpoint, shown only once. The old one stops working at once; leases are not affected.
-Errors: not_found, conflict (revoked or expired).';
-
-
-create or replace function switchboard.bind_login(p_endpoint text, p_login text) returns void
-language sql security definer
-set search_path = switchboard_private, pg_temp
-as $$ select switchboard.run('bind_login', jsonb_build_object('endpoint', p_endpoint, 'login', p_login)) $$;
-
-comment on function switchboard.bind_login is
-'Lets a database login act as one endpoint, within its grant. The login must be a member of switchboard_worker.
-It passes null as p_endpoint, and its own name or name/anything as p_owner.
-Errors: invalid_argument, not_found, conflict (already bound, or the endpoint is not active).';
-
-
-create or replace function switchboard.unbind_login(p_login text) returns void
-language sql security definer
-set search_path = switchboard_private, pg_temp
-as $$ select switchboard.run('unbind_login', jsonb_build_object('login', p_login)) $$;
-
-comment on function switchboard.unbind_login is
-'Removes a login''s access to its endpoint. Todos assigned to it stay pending until it is bound again or they are
-discarded. Errors: not_found.';
-
-
-create or replace function switchboard_private.op_rotate_credential(p_request request) returns jsonb
-language plpgsql
 as $$
 declare
-    v_endpoint endpoints   := lock_endpoint((p_request.endpoint).id);
+    v_endpoint endpoints   := lock_endpoint((find_endpoint(p_endpoint)).id);
     v_now      timestamptz := switchboard_private.now();
-    v_grace    integer     := coalesce((p_request.arguments->'grace_seconds')::integer, 0);
+    v_grace    integer     := coalesce(checked_range('grace_seconds', p_grace_seconds, 0, 604800), 0);
 begin
-    perform check_active(v_endpoint), write_audit(p_request, null),
+    perform check_active(v_endpoint), add_audit_entry(v_endpoint, p_actor, 'rotate_credential'),
             pg_notify('switchboard_control', v_endpoint.id::text);
     delete from credentials c where c.endpoint_id = v_endpoint.id and (v_grace = 0 or c.expires_at <= v_now);
     update credentials c set expires_at = least(c.expires_at, v_now + v_grace * interval '1 second')
     where c.endpoint_id = v_endpoint.id;
-    return jsonb_build_object('credential', add_credential(v_endpoint), 'path', '/mcp/' || v_endpoint.slug);
+    return add_credential(v_endpoint);
 end $$;
 
+comment on function switchboard.rotate_credential is
+'Returns a new credential for an endpoint, shown only once. The old one stops working at once, or after p_grace_seconds
+(up to 7 days). Leases are not affected. Errors: invalid_argument, not_found, conflict (revoked or expired).';
 
-create or replace function switchboard_private.op_bind_login(p_request request) returns jsonb
-language plpgsql
+
+create or replace function switchboard.bind_login(p_endpoint text, p_login text, p_actor text default null)
+returns jsonb
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp set timezone = 'UTC'
 as $$
 declare
-    v_endpoint endpoints := lock_endpoint((p_request.endpoint).id);
-    v_login    text      := p_request.arguments->>'login';
+    v_endpoint endpoints := lock_endpoint((find_endpoint(p_endpoint)).id);
 begin
     perform check_active(v_endpoint);
     perform from pg_roles r
-    where r.rolname = v_login and r.rolname not like '%/%' and pg_has_role(r.oid, 'switchboard_worker', 'member')
+    where r.rolname = p_login and r.rolname not like '%/%' and pg_has_role(r.oid, 'switchboard_worker', 'member')
       and not pg_has_role(r.oid, 'switchboard_app', 'member')
       and not pg_has_role(r.oid, 'switchboard_readonly', 'member');
     if not found then
@@ -97,29 +67,52 @@ begin
                                        'and must not have the app, admin or readonly role');
     end if;
     insert into bound_logins (login, login_role, endpoint_id)
-    values (v_login, quote_ident(v_login)::regrole, v_endpoint.id) on conflict do nothing;
+    values (p_login, quote_ident(p_login)::regrole, v_endpoint.id) on conflict do nothing;
     if not found then
         perform raise_error('conflict', 'this login is already bound; call unbind_login first');
     end if;
-    perform write_audit(p_request, null, null, jsonb_build_object('login', v_login));
-    return jsonb_build_object('endpoint', endpoint_json(refresh_endpoint(v_endpoint.id)));
+    perform add_audit_entry(v_endpoint, p_actor, 'bind_login', p_after => jsonb_build_object('login', p_login));
+    return endpoint_json(refresh_endpoint(v_endpoint.id));
 end $$;
 
+comment on function switchboard.bind_login is
+'Lets a database login act as one endpoint, within its grant, and returns the endpoint. The login must be a member of
+switchboard_worker. It passes null as p_endpoint, and its own name or name/anything as p_owner.
+Errors: invalid_argument, not_found, conflict (already bound, or the endpoint is not active).';
 
-create or replace function switchboard_private.op_unbind_login(p_request request) returns jsonb
-language plpgsql
+
+create or replace function switchboard.unbind_login(p_login text, p_actor text default null) returns void
+language plpgsql security definer
+set search_path = switchboard_private, pg_temp
 as $$
 declare
     v_endpoint_id uuid;
 begin
-    delete from bound_logins b where b.login = p_request.arguments->>'login' returning b.endpoint_id into v_endpoint_id;
+    delete from bound_logins b where b.login = p_login returning b.endpoint_id into v_endpoint_id;
     if not found then
         perform raise_not_found('bound login');
     end if;
-    p_request.endpoint := lock_endpoint(v_endpoint_id);
-    perform write_audit(p_request, null, p_request.arguments);
-    return jsonb_build_object('endpoint', endpoint_json(refresh_endpoint(v_endpoint_id)));
+    perform lock_endpoint(v_endpoint_id);
+    perform add_audit_entry(refresh_endpoint(v_endpoint_id), p_actor, 'unbind_login',
+                            p_before => jsonb_build_object('login', p_login));
 end $$;
+
+comment on function switchboard.unbind_login is
+'Removes a login''s access to its endpoint. Todos assigned to it stay pending until it is bound again or they are
+canceled. Errors: not_found.';
+
+
+create or replace function switchboard_private.op_rotate_credential(p_request request) returns jsonb
+language sql
+as $$ select jsonb_build_object('path', '/mcp/' || (p_request.endpoint).slug, 'credential', call_public(p_request)) $$;
+
+
+create or replace function switchboard_private.op_unbind_login(p_request request) returns jsonb
+language sql
+as $$
+    select switchboard.unbind_login(p_request.arguments->>'login', actor_of(p_request));
+    select jsonb_build_object('deleted', true);
+$$;
 
 
 create or replace function switchboard_private.op_create_token(p_request request) returns jsonb
@@ -132,6 +125,7 @@ declare
     v_latest     timestamptz;
     v_id         uuid;
 begin
+    perform check_length('name', p_request.arguments->>'name', 100);
     if v_expires_at <= switchboard_private.now() then
         perform raise_invalid('expires_at', 'must be in the future');
     end if;

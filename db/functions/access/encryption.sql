@@ -1,6 +1,6 @@
 -- For `switchboard secrets rotate`, which encrypts each signing secret with another key. The database has no keys.
 
-create or replace function switchboard.list_secrets()
+create or replace function switchboard_server.list_secrets()
 returns table (kind text, endpoint text, id uuid, encrypted_secret bytea)
 language sql security definer
 set search_path = switchboard_private, pg_temp
@@ -13,12 +13,9 @@ as $$
     where s.encrypted_secret is not null and e.revoked_at is null
 $$;
 
-comment on function switchboard.list_secrets is
-'For `switchboard secrets rotate`: returns the encrypted signing secrets that webhooks and notify hooks use.';
 
-
--- Looks in both columns, because a rotation may have made p_old the previous secret since it was listed.
-create or replace function switchboard.replace_secret(p_endpoint text, p_id uuid, p_old bytea, p_new bytea)
+-- False if p_old is no longer stored. A rotation may have made it the previous secret since it was listed.
+create or replace function switchboard_server.replace_secret(p_endpoint text, p_id uuid, p_old bytea, p_new bytea)
 returns boolean
 language plpgsql security definer
 set search_path = switchboard_private, pg_temp
@@ -38,7 +35,3 @@ begin
     end if;
     return found;
 end $$;
-
-comment on function switchboard.replace_secret is
-'For `switchboard secrets rotate`: replaces an encrypted secret of a webhook or notify hook.
-Returns false if p_old is no longer stored.';

@@ -1,12 +1,21 @@
 -- People own endpoints and sign in as operators.
 
 create or replace function switchboard.create_human(p_name text) returns table (id uuid, name text)
-language sql security definer
+language plpgsql security definer
 set search_path = switchboard_private, pg_temp
 as $$
-    select (answer #>> '{human,id}')::uuid, answer #>> '{human,name}'
-    from switchboard.run('create_human', jsonb_build_object('name', p_name)) answer
-$$;
+begin
+    if coalesce(p_name, '') = '' or p_name <> one_line(p_name, 100) or p_name like '%/%'
+       or parse_uuid(p_name) is not null then
+        perform raise_invalid('name', 'must be one line of up to 100 characters without slashes or extra spaces, '
+                                      'and must not be a UUID');
+    end if;
+    return query insert into humans as h (name, created_at) values (p_name, switchboard_private.now())
+                 on conflict do nothing returning h.id, h.name collate "default";
+    if not found then
+        perform raise_error('conflict', 'this name is taken; choose another one');
+    end if;
+end $$;
 
 comment on function switchboard.create_human is
 'Adds a person who can own endpoints. p_name: unique, up to 100 characters, no slash.
@@ -14,22 +23,11 @@ Errors: invalid_argument, conflict (the name is taken).';
 
 
 create or replace function switchboard_private.op_create_human(p_request request) returns jsonb
-language plpgsql
+language sql
 as $$
-declare
-    v_name  text := p_request.arguments->>'name';
-    v_human humans;
-begin
-    if v_name <> one_line(v_name, 100) or v_name like '%/%' or parse_uuid(v_name) is not null then
-        perform raise_invalid('name', 'must be one line without slashes or extra spaces, and must not be a UUID');
-    end if;
-    insert into humans (name, created_at) values (v_name, switchboard_private.now())
-    on conflict do nothing returning * into v_human;
-    if not found then
-        perform raise_error('conflict', 'this name is taken; choose another one');
-    end if;
-    return jsonb_build_object('human', v_human);
-end $$;
+    select switchboard.create_human(p_request.arguments->>'name');
+    select jsonb_build_object('human', find_human(p_request.arguments->>'name'));
+$$;
 
 
 create or replace function switchboard_private.op_list_humans(p_request request) returns jsonb

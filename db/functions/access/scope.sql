@@ -64,3 +64,24 @@ begin
         perform raise_error('conflict', 'the endpoint has expired; set a later expiry with update_endpoint');
     end if;
 end $$;
+
+
+-- Whether the grant shows the agent its todos. Everything else that would reveal their text asks this first.
+create or replace function switchboard_private.may_read_todos(p_endpoint endpoints) returns boolean
+language sql immutable
+as $$ select p_endpoint.operations && '{claim,claim_next,get_todo,list_todos}' $$;
+
+
+-- For responses about a todo that the caller did not just create.
+-- p_is_agent: the call came with the endpoint's credential.
+create or replace function switchboard_private.hide_unless_readable(
+    p_endpoint endpoints, p_todo switchboard.todo, p_is_agent boolean default false)
+returns switchboard.todo
+language sql stable
+as $$
+    select case when not may_read_todos(p_endpoint)
+                     and (p_is_agent or not pg_has_role(session_user, 'switchboard_app', 'member'))
+        then jsonb_populate_record(p_todo, '{"title": "", "payload": null, "result": null, "progress": null,
+                                             "idempotency_key": null, "kind": null, "source": null}')
+        else p_todo end
+$$;

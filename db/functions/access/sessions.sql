@@ -1,7 +1,10 @@
 -- Signing in to the board. One-time links and sessions are rows of credentials, so call() accepts a session like a
 -- token. A session is deleted together with the token or identity that started it.
 
-create or replace function switchboard.sign_in(p_secret text, p_issuer text default null, p_subject text default null)
+-- Returns the credential of a new session, or null. p_secret is the code of a link, an operator's token, or null with
+-- an OpenID Connect identity that the server has verified. A person keeps the 100 most recently used sessions.
+create or replace function switchboard_server.sign_in(
+    p_secret text, p_issuer text default null, p_subject text default null)
 returns text
 language plpgsql security definer
 set search_path = switchboard_private, pg_temp
@@ -36,18 +39,11 @@ begin
     return v_secret;
 end $$;
 
-comment on function switchboard.sign_in is
-'For the server: starts a session of the board and returns its credential, or null if the sign-in is refused.
-Pass the code of a link or an operator token as p_secret, or null with an OpenID Connect identity that you have
-verified. A person keeps the 100 most recently used sessions.';
 
-
-create or replace function switchboard.sign_out(p_session text) returns void
+create or replace function switchboard_server.sign_out(p_session text) returns void
 language sql security definer
 set search_path = switchboard_private, pg_temp
 as $$ delete from credentials c where c.digest = hash_token(p_session) and c.kind = 'session' $$;
-
-comment on function switchboard.sign_out is 'For the server: ends the session with this credential, if there is one.';
 
 
 create or replace function switchboard_private.op_create_sign_in_link(p_request request) returns jsonb
@@ -56,7 +52,7 @@ as $$
 declare
     v_now     timestamptz := switchboard_private.now();
     v_code    text        := 'sbl_' || new_token();
-    v_minutes integer     := coalesce((p_request.arguments->'minutes')::integer, 10);
+    v_minutes integer     := coalesce(checked_range('minutes', (p_request.arguments->'minutes')::integer, 1, 1440), 10);
     v_link    credentials;
 begin
     insert into credentials (kind, digest, human_id, created_at, expires_at)
@@ -103,6 +99,7 @@ as $$
 declare
     v_identity identities;
 begin
+    perform check_length(name, p_request.arguments->>name, 255) from unnest(array['issuer', 'account']) name;
     insert into identities (human_id, issuer, subject, created_at)
     values (requested_human(p_request), p_request.arguments->>'issuer', p_request.arguments->>'account',
             switchboard_private.now())

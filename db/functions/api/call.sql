@@ -1,7 +1,10 @@
 -- The entry point for MCP, REST, commands and the board: identify the caller, check that it may use the operation,
--- validate the arguments, find the endpoint, and run the function op_<name>.
+-- check the names and types of the arguments, find the endpoint, and run the function op_<name> or, if that would
+-- only pass the arguments on, the public function. The operations are defined in py/switchboard/register.
 
-create or replace function switchboard.call(
+-- Returns the response, or {"error": {"code", "message", ...}} after undoing the changes. PostgreSQL's own errors are
+-- raised. A signing secret comes only as p_encrypted_secret; the argument signing_secret is a placeholder.
+create or replace function switchboard_server.call(
     p_credential text, p_operation text, p_arguments jsonb default '{}', p_encrypted_secret bytea default null)
 returns jsonb
 language plpgsql security definer
@@ -20,11 +23,6 @@ exception when sqlstate 'SB000' then  -- any of our own errors
     return jsonb_build_object('error', v_detail || jsonb_build_object('message', sqlerrm));
 end $$;
 
-comment on function switchboard.call is
-'For the server: runs an operation (see the view operations) with an endpoint''s credential or an operator''s token.
-Returns its answer, or {"error": {"code", "message", ...}} after undoing its changes. Errors of PostgreSQL itself are
-raised. Pass a signing secret only as p_encrypted_secret; the argument signing_secret is just a placeholder.';
-
 
 create or replace function switchboard.run(
     p_operation text, p_arguments jsonb default '{}', p_encrypted_secret bytea default null, p_as text default null)
@@ -34,38 +32,16 @@ set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit 
 as $$
 declare
     v_caller caller := row('administrator', session_user, null, null)::caller;
-    v_human  humans;
 begin
     if p_as <> '' then
-        v_human  := find_human(p_as);
-        v_caller := row('operator', v_human.name, v_human.id, null);
+        select 'operator', h.name, h.id, null into v_caller from find_human(p_as) h;
     end if;
     return run_operation(v_caller, p_operation, p_arguments, p_encrypted_secret);
 end $$;
 
 comment on function switchboard.run is
-'Runs an operation (see the view operations) as an administrator, or as the person p_as, and returns its answer.
+'Runs an operation (see the view operations) as an administrator, or as the person p_as, and returns its response.
 Example: run(''list_webhooks'', ''{"endpoint": "agent"}''). Unlike call, it raises the errors of the operation.';
-
-
-create or replace function switchboard.list_tools(p_credential text) returns jsonb
-language sql security definer
-set search_path = switchboard_private, pg_temp
-as $$
-    select to_jsonb(array(
-        select jsonb_build_object(
-            'name', o.name, 'description', o.description, 'inputSchema', o.agent_schema,
-            'annotations', jsonb_build_object(
-                'readOnlyHint', o.http_method = 'GET', 'openWorldHint', false,
-                'destructiveHint', o.http_method in ('PUT', 'DELETE') or o.http_path like '%/rotate'))
-        from find_caller(p_credential) c
-        join endpoints e on c.role = 'agent' and e.slug = c.name
-        join operations o on o.name = any (e.operations)
-        order by o.name))
-$$;
-
-comment on function switchboard.list_tools is
-'For the server: returns the operations that an endpoint''s credential may call, as an array of MCP tools.';
 
 
 create or replace function switchboard_private.run_operation(
@@ -76,7 +52,7 @@ as $$
 declare
     v_operation operations;
     v_request   request;
-    v_answer    jsonb;
+    v_response    jsonb;
 begin
     if p_caller.role = 'agent' then
         v_request.endpoint := find_endpoint(p_caller.name);
@@ -88,21 +64,47 @@ begin
         when 'administrator' then true end;
     if not found then
         perform raise_error('forbidden', 'this operation does not exist or is not granted; use a listed one');
+    elsif p_caller.role = 'agent' then
+        v_operation.arguments := v_operation.agent_arguments;
+        v_operation.required  := v_operation.agent_required;
     end if;
 
     v_request.operation        := p_operation;
     v_request.caller           := p_caller;
     v_request.encrypted_secret := p_encrypted_secret;
-    v_request.arguments        := validate_object(
-        case p_caller.role when 'agent' then v_operation.agent_schema else v_operation.input_schema end,
-        coalesce(nullif(p_arguments, 'null'), '{}'));
+    v_request.arguments        := checked_object(
+        'arguments', coalesce(nullif(p_arguments, 'null'), '{}'), v_operation.arguments, v_operation.required);
     v_request.id := parse_uuid(v_request.arguments->>'id');
     if v_operation.target is not null then
         v_request := find_target(v_request, v_operation.target);
     end if;
 
-    execute format('select switchboard_private.%I($1)', 'op_' || v_operation.name) into v_answer using v_request;
-    return v_answer;
+    if v_operation.result_name is not null then
+        return jsonb_build_object(v_operation.result_name, call_public(v_request));
+    end if;
+    execute format('select switchboard_private.%I($1)', 'op_' || v_operation.name) into v_response using v_request;
+    return v_response;
+end $$;
+
+
+-- Returns the result of switchboard.<operation>. Each parameter p_<name> gets the argument <name>, if there is one.
+create or replace function switchboard_private.call_public(p_request request, p_overrides jsonb default '{}')
+returns jsonb
+language plpgsql
+as $$
+declare
+    v_arguments jsonb := p_request.arguments || p_overrides
+        || jsonb_build_object('endpoint', (p_request.endpoint).slug, 'actor', actor_of(p_request));
+    v_query     text;
+    v_result    jsonb;
+begin
+    select format('select to_jsonb(switchboard.%I(%s)) from jsonb_to_record($1) a (%s)', p_request.operation,
+                  string_agg(format('%I => a.%I', parameter, name), ', '),
+                  string_agg(format('%I %s', name, type::regtype), ', ')) into v_query
+    from pg_proc f, unnest(f.proargnames[:f.pronargs], f.proargtypes) p (parameter, type), substr(parameter, 3) name
+    where f.oid = ('switchboard.' || p_request.operation)::regproc and v_arguments ? name;
+    execute v_query into v_result using v_arguments;
+    return v_result;
 end $$;
 
 

@@ -3,16 +3,16 @@
 create or replace function switchboard_private.op_create_todo(p_request request) returns jsonb
 language sql
 as $$
-    select todo_answer(read_todo(t.endpoint_id, null, t.id)) || jsonb_build_object('created', t.created)
+    select jsonb_build_object('created', t.created) || todo_response(hide_unless_readable(
+        p_request.endpoint, read_todo(t.endpoint_id, null, t.id), (p_request.caller).role = 'agent' and not t.created))
     from add_todo(p_request.endpoint, parse_todo(p_request.endpoint, switchboard_private.now(),
-        case (p_request.caller).role when 'agent' then 'agent' else 'operator' end, p_request.arguments - 'endpoint')) t
+        case (p_request.caller).role when 'agent' then 'agent' else 'operator' end, p_request.arguments - 'endpoint'),
+        parse_after(p_request.arguments->'after')) t
 $$;
 
 
 -- The server handles wait_seconds by calling again, or with a task (tasks.sql).
-create or replace function switchboard_private.op_claim_next(
-    p_request request, p_used_bytes integer default 0, p_after_unblocking boolean default false)
-returns jsonb
+create or replace function switchboard_private.op_claim_next(p_request request) returns jsonb
 language plpgsql
 as $$
 declare
@@ -21,22 +21,19 @@ declare
     v_lease    integer   := (p_request.arguments->'lease_ttl_seconds')::integer;
     v_todo     switchboard.todo;
 begin
-    if p_after_unblocking then
-        select * into v_todo from claim_after_unblocking(v_endpoint.slug, (p_request.caller).name, v_queues, v_lease);
+    perform checked_range('wait_seconds', (p_request.arguments->'wait_seconds')::integer, 0, 86400);
+    if p_request.operation = 'complete' then
+        select * into v_todo from claim_after_completing(v_endpoint.slug, (p_request.caller).name, v_queues, v_lease);
     else
         select * into v_todo from switchboard.claim_next(v_endpoint.slug, (p_request.caller).name, v_queues, v_lease);
     end if;
     if found then
-        return '{"empty": false}' || claim_answer(p_request, v_todo, max_answer_bytes() - p_used_bytes);
+        return '{"empty": false}' || claim_response(v_endpoint, v_todo);
     end if;
     return '{"empty": true}' || coalesce((
-        -- Pause reasons are shortened if there can be so many that they would not fit.
-        select jsonb_build_object('deferred', jsonb_agg(deferral_json(b) || jsonb_strip_nulls(jsonb_build_object(
-            'pending', pending,
-            'pause_reason', case when cardinality(v_endpoint.limited_queues) > 10 then shorten(b.pause_reason, 60) end
-        ))))
-        from unnest(v_endpoint.limited_queues) q, read_budget(v_endpoint.id, q) b,
-             count_pending(v_endpoint, q, 10000) pending
+        select jsonb_build_object('deferred', jsonb_agg(deferral_json(b) || jsonb_build_object('pending', pending)))
+        from limited_queues(v_endpoint) q, read_budget(v_endpoint.id, q) b,
+             count_todos(v_endpoint.id, q, 'pending', 10000) pending
         where (v_queues is null or q = any (v_queues)) and b.status <> 'open' and pending > 0
         having count(*) > 0), '{}');
 end $$;
@@ -45,7 +42,7 @@ end $$;
 create or replace function switchboard_private.op_claim(p_request request) returns jsonb
 language sql
 as $$
-    select claim_answer(p_request, switchboard.claim((p_request.endpoint).slug, p_request.id,
+    select claim_response(p_request.endpoint, switchboard.claim((p_request.endpoint).slug, p_request.id,
         (p_request.caller).name, (p_request.arguments->'lease_ttl_seconds')::integer))
 $$;
 
@@ -53,7 +50,7 @@ $$;
 create or replace function switchboard_private.op_heartbeat(p_request request) returns jsonb
 language sql
 as $$
-    select todo_answer(switchboard.heartbeat((p_request.endpoint).slug, p_request.id,
+    select todo_response(switchboard.heartbeat((p_request.endpoint).slug, p_request.id,
         lock_owner_if_forced(p_request), (p_request.arguments->'lease_ttl_seconds')::integer,
         p_request.arguments->>'lease_token', p_request.arguments->>'progress'))
 $$;
@@ -61,22 +58,17 @@ $$;
 
 create or replace function switchboard_private.op_complete(p_request request) returns jsonb
 language plpgsql
-set plan_cache_mode = force_generic_plan
 as $$
 declare
-    v_done   todos;
-    v_answer jsonb;
+    v_response jsonb := finish_call(p_request, switchboard.complete((p_request.endpoint).slug, p_request.id,
+        lock_owner_if_forced(p_request), p_request.arguments->'result', p_request.arguments->>'lease_token'));
 begin
-    v_done   := complete_todo(p_request.endpoint, p_request.id, lock_owner_if_forced(p_request),
-                              p_request.arguments->'result', p_request.arguments->>'lease_token');
-    v_answer := finish_call(p_request, as_todo(v_done));
     if p_request.arguments->'claim_next' is distinct from 'true' then
-        return v_answer;
+        return v_response;
     elsif (p_request.caller).role = 'agent' and 'claim_next' <> all ((p_request.endpoint).operations) then
         perform raise_error('forbidden', 'this endpoint may not call claim_next; call complete without it');
     end if;
-    return v_answer || jsonb_build_object(
-        'next', op_claim_next(p_request, octet_length(v_answer::text), v_done.dependents is not null));
+    return v_response || jsonb_build_object('next', op_claim_next(p_request));
 end $$;
 
 
@@ -93,30 +85,23 @@ create or replace function switchboard_private.op_release(p_request request) ret
 language plpgsql
 as $$
 declare
-    v_available_at timestamptz := coalesce((p_request.arguments->>'available_at')::timestamptz,
-        switchboard_private.now() + (p_request.arguments->'delay_seconds')::integer * interval '1 second');
+    v_delay integer     := checked_range('delay_seconds', (p_request.arguments->'delay_seconds')::integer, 0, 31536000);
+    v_start timestamptz := coalesce((p_request.arguments->>'available_at')::timestamptz,
+                                    switchboard_private.now() + v_delay * interval '1 second');
 begin
     if p_request.arguments ?& '{available_at,delay_seconds}' then
         perform raise_invalid('delay_seconds', 'cannot be used together with available_at');
     end if;
     return finish_call(p_request, switchboard.release((p_request.endpoint).slug, p_request.id,
-        lock_owner_if_forced(p_request), p_request.arguments->>'lease_token', v_available_at,
-        p_request.arguments->>'reason'));
+        lock_owner_if_forced(p_request), p_request.arguments->>'lease_token', v_start, p_request.arguments->>'reason'));
 end $$;
 
 
 create or replace function switchboard_private.op_retry(p_request request) returns jsonb
 language sql
 as $$
-    select todo_answer(switchboard.retry((p_request.endpoint).slug, p_request.id))
-$$;
-
-
-create or replace function switchboard_private.op_retry_failed(p_request request) returns jsonb
-language sql
-as $$
-    select jsonb_build_object(
-        'retried', switchboard.retry_failed((p_request.endpoint).slug, p_request.arguments->>'queue'))
+    select todo_response(hide_unless_readable(p_request.endpoint, t, (p_request.caller).role = 'agent'))
+    from switchboard.retry((p_request.endpoint).slug, p_request.id) t
 $$;
 
 
@@ -128,9 +113,8 @@ declare
 begin
     if not p_request.arguments ?| '{field,offset}' then
         return jsonb_build_object('todo',
-            todo_for(p_request, v_todo) || todo_deferral(v_todo)
-            || jsonb_build_object('endpoint', (p_request.endpoint).slug));
-    elsif p_request.arguments->>'field' = 'result' then
+            todo_json(v_todo) || todo_deferral(v_todo) || jsonb_build_object('endpoint', (p_request.endpoint).slug));
+    elsif checked_choice('field', p_request.arguments->>'field', '{payload,result}') = 'result' then
         -- A todo that is being retried has no result of its own, so this is the previous attempt's.
         return text_piece(coalesce(v_todo.result, (
             select a.result from attempts a where a.endpoint_id = v_todo.endpoint_id and a.todo_id = v_todo.id
@@ -144,7 +128,7 @@ create or replace function switchboard_private.op_todo_history(p_request request
 language sql
 as $$
     select jsonb_build_object('attempts', array(
-        select to_jsonb(a) - 'endpoint_id' - 'todo_id' from all_attempts a
+        select to_jsonb(a) - '{endpoint_id,todo_id,attempt,lease_token,next_retry_at}'::text[] from all_attempts a
         where a.endpoint_id = (p_request.endpoint).id and a.todo_id = p_request.id order by a.number))
 $$;
 
@@ -173,33 +157,31 @@ begin
 end $$;
 
 
--- Returns the answer of complete, fail or release. With "force", it first marks the attempt as overridden.
+-- Returns the response of complete, fail or release. With "force", it first marks the attempt as overridden and
+-- clears the lease token, so that the worker gets a conflict.
 create or replace function switchboard_private.finish_call(p_request request, p_todo switchboard.todo) returns jsonb
 language plpgsql
 as $$
 begin
     if p_request.arguments->'force' = 'true' then
-        perform mark_overridden(p_todo.endpoint_id, p_todo.id);
+        with todo as (update todos t set lease_token = null where t.id = p_todo.id returning t.claims)
+        update attempts a set outcome = 'overridden'
+        where a.endpoint_id = p_todo.endpoint_id and a.todo_id = p_todo.id and a.number = (table todo);
     end if;
-    return todo_answer(p_todo);
+    return todo_response(p_todo);
 end $$;
 
 
 create or replace function switchboard_private.op_discard(p_request request) returns jsonb
 language plpgsql
 as $$
-declare
-    v_row tid;
 begin
-    select t.ctid into v_row from todos t
-    where t.endpoint_id = (p_request.endpoint).id and t.id = p_request.id
-      and t.status not in ('claimed', 'done') and not (t.status = 'dead_letter' and is_discarded(t.result))
-    for no key update;
-    if not found then
-        perform raise_error('conflict', 'the todo is claimed, done or already discarded');
+    if (lock_todo((p_request.endpoint).id, null, p_request.id)).status in ('claimed', 'done', 'canceled') then
+        perform raise_error('conflict', 'the todo is claimed, done or already canceled');
     end if;
-    perform make_dead_letters(array[v_row], 'discarded'), write_audit(p_request, p_request.id::text);
-    return todo_answer(read_todo((p_request.endpoint).id, null, p_request.id));
+    perform end_waiting_todos(p_request.endpoint, array[p_request.id], 'canceled'),
+            write_audit(p_request, p_request.id::text);
+    return todo_response(read_todo((p_request.endpoint).id, null, p_request.id));
 end $$;
 
 
@@ -207,20 +189,13 @@ create or replace function switchboard_private.op_move_todo(p_request request) r
 language plpgsql
 as $$
 declare
-    v_endpoint endpoints        := p_request.endpoint;
-    v_queue    text             := p_request.arguments->>'queue';
-    v_old      switchboard.todo := read_todo(v_endpoint.id, visible_queues(p_request), p_request.id);
-    v_moved    record;
+    v_endpoint endpoints := p_request.endpoint;
+    v_queue    text      := p_request.arguments->>'queue';
+    v_old      todos     := lock_todo(v_endpoint.id, visible_queues(p_request), p_request.id);
 begin
-    perform check_active(v_endpoint), check_queue(v_endpoint, v_queue);
-    update todos t set queue = v_queue where t.id = v_old.id and t.status not in ('claimed', 'done')
-    returning t.ctid as row_id, t.status into v_moved;
-    if not found then
-        perform raise_error('conflict', 'only a pending or failed todo can be moved');
-    elsif v_moved.status = 'pending' then
-        perform make_pending(v_endpoint, array[v_moved.row_id]);  -- gives it a position there, and notifies
-    end if;
+    perform move_todo(v_endpoint, v_old, v_queue, 'requeued');
     perform write_audit(p_request, v_old.id::text, jsonb_build_object('queue', v_old.queue),
                         jsonb_build_object('queue', v_queue));
-    return todo_answer(read_todo(v_endpoint.id, null, v_old.id));
+    return todo_response(hide_unless_readable(
+        v_endpoint, read_todo(v_endpoint.id, null, v_old.id), (p_request.caller).role = 'agent'));
 end $$;

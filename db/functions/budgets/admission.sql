@@ -1,22 +1,24 @@
 -- How a budget limits claims (SPEC-0030).
 --
--- A claim locks the queue's row in admission_locks, reads what is left, takes at most that many todos and charges for
+-- A claim locks the queue's row in budget_locks, reads what is left, takes at most that many todos and charges for
 -- them. The lock is held until the claim commits, so the next claim sees the charge. Nothing is ever refunded.
+--
+-- The count is in admission_windows and not in the locked row, because an update of that row wakes all waiting claims.
 
 create or replace function switchboard.admission_status(p_endpoint text, p_queue text default null)
 returns setof switchboard.admission
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set search_path = switchboard_private, pg_temp
 as $$
 declare
-    v_endpoint endpoints := find_endpoint(p_endpoint);
+    v_endpoint endpoints := find_endpoint(p_endpoint, 'admission_status');
 begin
     if p_queue <> '' and v_endpoint.id is not null then
         perform check_queue(v_endpoint, p_queue);
     end if;
     return query
     select b.* from unnest(v_endpoint.queues) q, read_budget(v_endpoint.id, q) b
-    where case when p_queue <> '' then q = p_queue else q = any (v_endpoint.limited_queues) end;
+    where case when p_queue <> '' then q = p_queue else q in (select * from limited_queues(v_endpoint)) end;
 end $$;
 
 comment on function switchboard.admission_status is
@@ -28,13 +30,15 @@ again; if exact is false, it is an estimate. Errors: invalid_argument, forbidden
 
 create or replace function switchboard.admit_claim(p_endpoint text, p_queue text) returns switchboard.admission
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set search_path = switchboard_private, pg_temp
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'claim');
 begin
     perform check_active(v_endpoint), check_queue(v_endpoint, p_queue), check_read_committed();
-    perform admit_one(v_endpoint.id, p_queue);
+    perform admit_one(v_endpoint, p_queue);
+    perform record_activity(v_endpoint.id, p_queue, 'charged') from queues q
+    where q.endpoint_id = v_endpoint.id and q.name = p_queue and policy_json(q) is not null;
     return read_budget(v_endpoint.id, p_queue);
 end $$;
 
@@ -44,119 +48,167 @@ shares the budget; claim and claim_next charge by themselves.
 Errors: invalid_argument, forbidden, not_found, conflict, deferred, unavailable (the budget is locked). SPEC-0030.';
 
 
--- Counting in_flight reads all claimed todos of the endpoint. p_limits_only skips it unless it has a limit.
+-- Counting in_flight reads all claimed todos of the queue. p_limits_only skips it unless it has a limit.
 create or replace function switchboard_private.read_budget(
     p_endpoint_id uuid, p_queue text, p_limits_only boolean default false)
 returns switchboard.admission
 language plpgsql
 as $$
+begin
+    return (select compute_budget(q, l, p_limits_only)
+            from queues q join budget_locks l on l.endpoint_id = q.endpoint_id and l.queue = q.name
+            where q.endpoint_id = p_endpoint_id and q.name = p_queue);
+end $$;
+
+
+create or replace function switchboard_private.compute_budget(
+    p_queue queues, p_lock budget_locks, p_limits_only boolean)
+returns switchboard.admission
+language plpgsql
+as $$
 declare
     v_now          timestamptz := switchboard_private.now();
-    v_row          admission_policies;
     v_budget       switchboard.admission;
     v_first_expiry timestamptz;
 begin
-    select * into v_row from admission_policies p where p.endpoint_id = p_endpoint_id and p.queue = p_queue;
-    v_budget.queue                 := p_queue;
-    v_budget.policy                := v_row.policy;
-    v_budget.max_in_flight         := v_row.policy->>'max_in_flight';
-    v_budget.max_claims_per_window := v_row.policy->>'max_claims_per_window';
+    v_budget.queue                 := p_queue.name;
+    v_budget.policy                := policy_json(p_queue);
+    v_budget.max_in_flight         := p_queue.max_in_flight;
+    v_budget.max_claims_per_window := p_queue.max_claims_per_window;
 
-    if v_budget.max_in_flight > 0 or not p_limits_only then
+    if p_queue.max_in_flight > 0 or not p_limits_only then
         select count(*), min(c.due_at) into v_budget.in_flight, v_first_expiry
-        from claimed_todos(p_endpoint_id) c where c.queue = p_queue;
+        from claimed_todos(p_queue.endpoint_id, p_queue.name) c;
     end if;
 
-    if v_budget.max_claims_per_window is not null then
-        select * into v_budget.window_started_at, v_budget.window_resets_at, v_budget.used
-        from read_window(p_endpoint_id, p_queue, v_row.policy->'window', v_now);
-        v_budget.remaining := greatest(v_budget.max_claims_per_window - v_budget.used, 0);
+    if p_queue.budget_window is not null then
+        if (p_lock.budget_window = p_queue.budget_window
+            and p_lock.window_start <= v_now and v_now < p_lock.window_end) is not true then
+            select * into p_lock.window_start, p_lock.window_end from window_bounds(p_queue.budget_window, v_now);
+        end if;
+        select w.used into v_budget.used from admission_windows w
+        where w.endpoint_id = p_queue.endpoint_id and w.queue = p_queue.name and w.window_start = p_lock.window_start;
+        v_budget.used              := coalesce(v_budget.used, 0);
+        v_budget.remaining         := greatest(p_queue.max_claims_per_window - v_budget.used, 0);
+        v_budget.window_started_at := p_lock.window_start;
+        v_budget.window_resets_at  := p_lock.window_end;
     end if;
 
-    if v_row.paused_until > v_now or 0 in (v_budget.max_in_flight, v_budget.max_claims_per_window) then
+    v_budget.claims_allowed := 0;
+    if p_queue.paused_until > v_now or 0 in (p_queue.max_in_flight, p_queue.max_claims_per_window) then
         v_budget.status := 'paused';
-        if v_row.paused_until > v_now then
-            v_budget.pause_reason     := v_row.pause_reason;
-            v_budget.next_eligible_at := nullif(v_row.paused_until, 'infinity');
+        if p_queue.paused_until > v_now then
+            v_budget.pause_reason     := p_queue.pause_reason;
+            v_budget.next_eligible_at := nullif(p_queue.paused_until, 'infinity');
         end if;
         v_budget.exact := v_budget.next_eligible_at is not null
                           and (least(v_budget.remaining, v_budget.max_in_flight) > 0) is not false;
+    elsif p_queue.budget_window is not null and p_lock.window_end is null then
+        v_budget.exact     := false;
+        v_budget.status    := 'admission_unavailable';
+        v_budget.remaining := 0;
     elsif v_budget.remaining = 0 then
-        v_budget.exact            := v_budget.window_resets_at is not null;
-        v_budget.status           := case when v_budget.exact then 'window_exhausted' else 'admission_unavailable' end;
+        v_budget.exact            := true;
+        v_budget.status           := 'window_exhausted';
         v_budget.next_eligible_at := v_budget.window_resets_at;
-    elsif v_budget.in_flight >= v_budget.max_in_flight then
+    elsif v_budget.in_flight >= p_queue.max_in_flight then
         v_budget.exact            := false;
         v_budget.status           := 'in_flight_full';
         v_budget.next_eligible_at := v_first_expiry;
     else
-        v_budget.status := 'open';
+        v_budget.status         := 'open';
+        v_budget.claims_allowed := least(v_budget.remaining, p_queue.max_in_flight - v_budget.in_flight);
     end if;
-    v_budget.claims_allowed := case when v_budget.status <> 'open' then 0
-                                    else least(v_budget.remaining, v_budget.max_in_flight - v_budget.in_flight) end;
     return v_budget;
 end $$;
 
 
--- Returns nulls if the window's time zone has been removed from the system. Nothing is admitted then.
-create or replace function switchboard_private.read_window(
-    p_endpoint_id uuid, p_queue text, p_window jsonb, p_now timestamptz,
-    out started_at timestamptz, out resets_at timestamptz, out used integer)
+create or replace function switchboard_private.policy_json(p_queue queues) returns jsonb
+language sql stable
+as $$
+    select nullif(jsonb_strip_nulls(jsonb_build_object('max_in_flight', p_queue.max_in_flight,
+        'max_claims_per_window', p_queue.max_claims_per_window, 'window', p_queue.budget_window)), '{}')
+$$;
+
+
+-- The granted queues that have a budget or a pause.
+create or replace function switchboard_private.limited_queues(p_endpoint endpoints) returns setof text
+language sql stable
+as $$
+    select q.name from queues q
+    where q.endpoint_id = p_endpoint.id and q.name = any (p_endpoint.queues)
+      and (policy_json(q) is not null or q.paused_until > switchboard_private.now())
+$$;
+
+
+-- Returns no row if the window's time zone has been removed from the system.
+create or replace function switchboard_private.window_bounds(p_window jsonb, p_now timestamptz)
+returns table (window_start timestamptz, window_end timestamptz)
 language plpgsql
 as $$
 begin
-    select * into started_at, resets_at from switchboard.admission_window(
+    return query select * from switchboard.admission_window(
         p_window->>'period', p_window->>'tz', p_window->>'start', p_window->>'weekday', p_now);
-    used := coalesce((select w.used from admission_windows w
-                      where w.endpoint_id = p_endpoint_id and w.queue = p_queue and w.window_start = started_at), 0);
 exception when sqlstate 'SB400' then
     return;
 end $$;
 
 
-create or replace function switchboard_private.has_room(p_endpoint endpoints, p_queue text) returns boolean
-language sql
-as $$
-    select case when p_queue = any (p_endpoint.limited_queues)
-                then (read_budget(p_endpoint.id, p_queue, p_limits_only => true)).status = 'open' else true end
-$$;
-
-
 -- Locks a budget that has room and returns what is left. If another transaction still holds the lock at p_deadline
 -- (null: do not wait), the status is "busy".
-create or replace function switchboard_private.lock_budget(p_endpoint_id uuid, p_queue text, p_deadline timestamptz)
+create or replace function switchboard_private.lock_budget(p_endpoint endpoints, p_queue text, p_deadline timestamptz)
 returns switchboard.admission
 language plpgsql
 set lock_timeout = '100ms'  -- it applies to each wait separately, so the loop enforces the total
 as $$
 declare
-    v_budget switchboard.admission := read_budget(p_endpoint_id, p_queue, p_limits_only => true);
+    v_queue  queues;
+    v_lock   budget_locks;
+    v_budget switchboard.admission;
 begin
+    select * into v_queue from queues q where q.endpoint_id = p_endpoint.id and q.name = p_queue;
+    select * into v_lock from budget_locks l where l.endpoint_id = p_endpoint.id and l.queue = p_queue;
+    v_budget := compute_budget(v_queue, v_lock, p_limits_only => true);
+    if v_budget.status = 'in_flight_full' and v_budget.next_eligible_at <= switchboard_private.now() then
+        -- Expired leases count as in flight until they are ended.
+        perform requeue_todos(p_endpoint, lock_due_todos(p_endpoint.id, array[p_queue], '{claimed}',
+                                                         v_budget.in_flight - v_budget.max_in_flight + 1));
+        v_budget := compute_budget(v_queue, v_lock, p_limits_only => true);
+    end if;
     if v_budget.status <> 'open' or v_budget.policy is null then
         return v_budget;
     end if;
 
-    perform from admission_locks l where l.endpoint_id = p_endpoint_id and l.queue = p_queue for update skip locked;
+    perform from budget_locks l where l.endpoint_id = p_endpoint.id and l.queue = p_queue for update skip locked;
     while not found and clock_timestamp() < p_deadline loop
         begin
-            perform from admission_locks l where l.endpoint_id = p_endpoint_id and l.queue = p_queue for update;
+            perform from budget_locks l where l.endpoint_id = p_endpoint.id and l.queue = p_queue for update;
         exception when lock_not_available then
             continue;
         end;
     end loop;
-    if found then
-        return read_budget(p_endpoint_id, p_queue, p_limits_only => true);  -- again, now under the lock
+    if not found then
+        v_budget.status         := 'busy';
+        v_budget.claims_allowed := 0;
+        return v_budget;
     end if;
-    v_budget.status         := 'busy';
-    v_budget.claims_allowed := 0;
+
+    v_budget := compute_budget(v_queue, v_lock, p_limits_only => true);
+    if v_lock.window_end is distinct from v_budget.window_resets_at
+       or v_lock.budget_window <> v_queue.budget_window then
+        update budget_locks l
+        set budget_window = v_queue.budget_window, window_start = v_budget.window_started_at,
+            window_end = v_budget.window_resets_at
+        where l.endpoint_id = p_endpoint.id and l.queue = p_queue;
+    end if;
     return v_budget;
 end $$;
 
 
--- Together with the last lock_timeout, a claim waits for one second at most.
+-- With its two tries and their last lock_timeout, a claim waits for one second at most.
 create or replace function switchboard_private.budget_lock_deadline() returns timestamptz
 language sql
-as $$ select clock_timestamp() + interval '0.8 seconds' $$;
+as $$ select clock_timestamp() + interval '0.4 seconds' $$;
 
 
 -- p_budget is what lock_budget returned.
@@ -166,33 +218,34 @@ returns void
 language plpgsql
 as $$
 begin
-    if p_budget.window_started_at is not null then
-        insert into admission_windows as w (endpoint_id, queue, window_start, used)
-        values (p_endpoint_id, p_budget.queue, p_budget.window_started_at, p_claims)
-        on conflict (endpoint_id, queue, window_start) do update set used = w.used + p_claims;
+    if p_budget.used > 0 then
+        update admission_windows w set used = w.used + p_claims, used_up = w.used_up or p_claims = p_budget.remaining
+        where w.endpoint_id = p_endpoint_id and w.queue = p_budget.queue
+          and w.window_start = p_budget.window_started_at;
+    elsif p_budget.used = 0 then
+        insert into admission_windows (endpoint_id, queue, window_start, used, used_up)
+        values (p_endpoint_id, p_budget.queue, p_budget.window_started_at, p_claims, p_claims = p_budget.remaining);
     end if;
     if p_claims = p_budget.claims_allowed then
-        insert into deferred_queues (endpoint_id, queue) values (p_endpoint_id, p_budget.queue);
+        perform defer_queue(p_endpoint_id, p_budget.queue);
     end if;
-    perform record_activity(p_endpoint_id, p_budget.queue, 'charged', p_claims);
 end $$;
 
 
 -- Charges one claim, or raises an error that says why it is not allowed.
-create or replace function switchboard_private.admit_one(p_endpoint_id uuid, p_queue text) returns void
+create or replace function switchboard_private.admit_one(p_endpoint endpoints, p_queue text) returns void
 language plpgsql
 as $$
 declare
-    v_budget switchboard.admission := lock_budget(p_endpoint_id, p_queue, budget_lock_deadline());
+    v_budget switchboard.admission := lock_budget(p_endpoint, p_queue, budget_lock_deadline());
 begin
     if v_budget.status = 'busy' then
         perform raise_error('unavailable', 'another transaction is claiming from this queue; try again');
     elsif v_budget.status <> 'open' then
         perform raise_error('deferred', 'the queue is paused or over its budget; try again at next_eligible_at',
                             deferral_json(v_budget));
-    elsif v_budget.policy is not null then
-        perform charge_budget(p_endpoint_id, v_budget, 1);
     end if;
+    perform charge_budget(p_endpoint.id, v_budget, 1);
 end $$;
 
 

@@ -31,7 +31,7 @@ as $$
 $$;
 
 
--- Unknown, malformed and foreign ids all get this answer.
+-- Unknown, malformed and foreign ids all get this response.
 create or replace function switchboard_private.raise_not_found(p_kind text) returns void
 language sql
 as $$

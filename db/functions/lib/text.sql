@@ -40,8 +40,3 @@ end $$;
 create or replace function switchboard_private.text_array(p_array jsonb) returns text[]
 language sql immutable
 as $$ select array_agg(distinct value collate "C") from jsonb_array_elements_text(p_array) $$;
-
-
-create or replace function switchboard_private.count_text(p_count bigint, p_singular text, p_plural text) returns text
-language sql stable
-as $$ select to_char(p_count, 'FM999,999,990') || ' ' || case p_count when 1 then p_singular else p_plural end $$;

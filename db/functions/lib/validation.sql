@@ -1,6 +1,66 @@
 -- Checks of arguments. Each raises an error that names the field.
 -- Creates, claims and completions call them only after a cheaper inline test has found something to check.
 
+-- Checks the keys of a JSON object and the types of their values, so that casting them is safe. Returns the object
+-- without its empty values: many clients send null, "" or [] for an argument that they do not use.
+-- p_types: for each key, one of string, date-time, integer, boolean, array (of strings), object and any.
+create or replace function switchboard_private.checked_object(
+    p_field text, p_object jsonb, p_types jsonb, p_required text[] default null)
+returns jsonb
+language plpgsql
+as $$
+declare
+    v_name  text;
+    v_value jsonb;
+    v_type  text;
+begin
+    if jsonb_typeof(p_object) is distinct from 'object' then
+        perform raise_invalid(p_field, 'must be an object');
+    end if;
+    for v_name, v_value, v_type in select key, value, p_types->>key from jsonb_each(p_object) loop
+        if v_type is null then
+            perform raise_invalid(one_line(v_name, 50), 'is not a known argument; see the view operations');
+        elsif v_value = 'null' or (v_value in ('""', '[]') and v_type <> 'any') then
+            p_object := p_object - v_name;
+        elsif v_type = 'date-time' and jsonb_typeof(v_value) = 'string' then
+            perform check_time(v_name, parse_time(v_name, v_value #>> '{}'));
+        elsif v_type = 'integer' and v_value @? 'strict $ ? (@.type() == "number" && @ == @.floor())' then
+            p_object[v_name] := to_jsonb(greatest(least(v_value::numeric, 1e9), -1e9)::integer);
+        elsif v_type not in ('any', jsonb_typeof(v_value)) then
+            perform raise_invalid(v_name, 'must be of type ' || v_type);
+        elsif v_type = 'array' and (v_value->1000 is not null or v_value @? 'strict $[*] ? (@.type() != "string")') then
+            perform raise_invalid(v_name, 'must be an array of at most 1,000 strings');
+        end if;
+    end loop;
+    perform raise_invalid(name, 'is required') from unnest(p_required) name where not p_object ? name;
+    return p_object;
+end $$;
+
+
+create or replace function switchboard_private.checked_range(
+    p_field text, p_value integer, p_min integer, p_max integer default null)
+returns integer
+language plpgsql immutable
+as $$
+begin
+    if p_value < p_min or p_value > p_max then
+        perform raise_invalid(p_field, concat('must be at least ', p_min, ' and at most ' || p_max));
+    end if;
+    return p_value;
+end $$;
+
+
+create or replace function switchboard_private.checked_choice(p_field text, p_value text, p_choices text[]) returns text
+language plpgsql immutable
+as $$
+begin
+    if p_value <> all (p_choices) then
+        perform raise_invalid(p_field, 'must be one of: ' || array_to_string(p_choices, ', '));
+    end if;
+    return p_value;
+end $$;
+
+
 create or replace function switchboard_private.check_length(p_field text, p_value text, p_max integer) returns void
 language plpgsql
 as $$
@@ -49,6 +109,8 @@ end $$;
 create or replace function switchboard_private.checked_json(p_field text, p_value jsonb) returns jsonb
 language plpgsql strict
 as $$
+declare
+    v_numbers record;
 begin
     -- Most values are too small to break any limit.
     if pg_column_size(p_value) < 500 and octet_length(p_value::text) < 1000 and p_value <> 'null' then
@@ -60,12 +122,14 @@ begin
             perform raise_invalid(p_field, 'must not be JSON null; leave it out instead');
         elsif p_value @? 'strict $.**{64} ? (@.type() == "array" || @.type() == "object")' then
             perform raise_invalid(p_field, 'must be nested at most 64 levels deep');
-        -- Numbers are checked before the length of the text, because 1e131000 takes 131 kB as text.
-        elsif exists (select from jsonb_array_elements(
-                          jsonb_path_query_array(p_value, 'strict $.** ? (@.type() == "number")')) n
-                      where abs(n::numeric) >= 1e1000 or scale(n::numeric) > 1000) then
+        end if;
+        -- The numbers are measured one by one, before the whole value becomes text: 1e131000 takes 131 kB there.
+        select bool_or(is_huge) as has_huge, sum(length(n::text)) filter (where not is_huge) as length into v_numbers
+        from (select n, abs(n::numeric) >= 1e1000 or scale(n::numeric) > 1000 as is_huge
+              from jsonb_array_elements(jsonb_path_query_array(p_value, 'strict $.** ? (@.type() == "number")')) n) x;
+        if v_numbers.has_huge then
             perform raise_invalid(p_field, 'must not contain a number of more than 1,000 digits');
-        elsif octet_length(p_value::text) <= 262144 then
+        elsif (case when v_numbers.length > 262144 then false else octet_length(p_value::text) <= 262144 end) then
             return p_value;
         end if;
     end if;

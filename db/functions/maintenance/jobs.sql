@@ -67,7 +67,8 @@ comment on function switchboard.refresh_scan_hints is
 committed late. Returns the number of endpoints.';
 
 
-create or replace function switchboard.due_jobs() returns setof text
+-- The names of the jobs that have not run in the last 30 seconds or that have work left.
+create or replace function switchboard_server.due_jobs() returns setof text
 language sql security definer
 set search_path = switchboard_private, pg_temp
 as $$
@@ -76,9 +77,6 @@ as $$
        or abs(extract(epoch from switchboard_private.now() - j.last_run_at)) > 30  -- the clock may have been put back
     order by j.name
 $$;
-
-comment on function switchboard.due_jobs is
-'Returns the names of the maintenance functions that have not run in the last 30 seconds or that have work left.';
 
 
 -- Locks a job until the transaction ends. Returns false if it is already running.
@@ -97,7 +95,6 @@ end $$;
 create or replace function switchboard_private.run_job(p_job text) returns integer
 language plpgsql
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan
-set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
 as $$
 declare
     v_batch    constant integer := 1000;
@@ -124,14 +121,7 @@ begin
         order by e.id
     loop
         loop
-            v_count := case p_job
-                when 'reap_expired'        then release_due(v_endpoint, '{claimed}', v_batch)
-                when 'requeue_due_retries' then release_due(v_endpoint, '{retrying,scheduled}', v_batch)
-                when 'reopen_admission'    then reopen_deferred_queues(v_endpoint)
-                when 'retire_endpoints'    then end_live_todos(v_endpoint, v_batch)
-                when 'prune'               then prune_endpoint(v_endpoint, 10 * v_batch)
-                when 'refresh_scan_hints'  then reset_hints(v_endpoint)
-            end;
+            v_count := run_batch(p_job, v_endpoint, v_batch);
             v_total := v_total + v_count;
             if clock_timestamp() > v_deadline then
                 update maintenance_jobs j
@@ -146,6 +136,26 @@ begin
         return run_job(p_job);  -- start the next pass now, so that a caller does not take 0 for "finished"
     end if;
     return v_total;
+end $$;
+
+
+-- A lock timeout undoes only this batch. The next run repeats it.
+create or replace function switchboard_private.run_batch(p_job text, p_endpoint endpoints, p_limit integer)
+returns integer
+language plpgsql
+set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
+as $$
+begin
+    return case p_job
+        when 'reap_expired'        then requeue_todos(p_endpoint,
+            lock_due_todos(p_endpoint.id, all_queues(p_endpoint.id), '{claimed}', p_limit))
+        when 'requeue_due_retries' then requeue_todos(p_endpoint,
+            lock_due_todos(p_endpoint.id, all_queues(p_endpoint.id), '{retrying,scheduled}', p_limit))
+        when 'reopen_admission'    then reopen_queues(p_endpoint)
+        when 'retire_endpoints'    then end_live_todos(p_endpoint, p_limit)
+        when 'prune'               then prune_endpoint(p_endpoint, 10 * p_limit)
+        when 'refresh_scan_hints'  then reset_hints(p_endpoint)
+    end;
 exception when lock_not_available then
-    return 0;  -- the run is rolled back, so the job is still due
+    return 0;
 end $$;

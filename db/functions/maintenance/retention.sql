@@ -1,5 +1,5 @@
--- Retention: what the job prune deletes. Live todos are never deleted, and an event stays as long as its todo.
--- A dead letter stays while a live todo waits for it. The audit log is kept for at least 30 days.
+-- What the job prune deletes. Live todos are never deleted, and an event stays as long as its newest todo.
+-- A todo stays until all that depend on it are done or deleted. The audit log is kept for at least 30 days.
 -- Ids sort by time, so "older than" is a range of an index.
 
 -- Deletes up to p_limit rows of each kind and returns how many.
@@ -9,10 +9,13 @@ as $$
 declare
     v_now         timestamptz := switchboard_private.now();
     v_cutoff      timestamptz := v_now - p_endpoint.retention_days * interval '24 hours';
-    v_cutoff_id   uuid        := new_id(v_cutoff);
+    v_event_id    uuid        := greatest(new_id(v_cutoff), (
+        select e.id from events e where e.endpoint_id = p_endpoint.id and p_endpoint.retention_rows > 0
+        order by e.id desc offset p_endpoint.retention_rows limit 1));
     v_audit_id    uuid        := new_id(least(v_cutoff, v_now - interval '30 days'));
     v_week_ago_id uuid        := new_id(v_now - interval '7 days');
     v_count       integer;
+    v_events      integer;
 begin
     with old_audit as (
         delete from audit_log where ctid = any (array(
@@ -46,7 +49,14 @@ begin
           union all table old_windows) deleted;
 
     v_count := v_count + prune_todos(p_endpoint, v_cutoff, p_limit);
-    return v_count + prune_events(p_endpoint, v_cutoff_id, p_limit);
+
+    delete from events where ctid = any (array(
+        select e.ctid from events e
+        where e.endpoint_id = p_endpoint.id and e.id <= v_event_id
+          and (select t.id from todos t where t.id = e.todo_id) is null
+        order by e.id limit p_limit for update skip locked));
+    get diagnostics v_events = row_count;
+    return v_count + v_events;
 end $$;
 
 
@@ -56,62 +66,36 @@ language plpgsql
 set plan_cache_mode = force_custom_plan
 as $$
 declare
+    v_ended     constant todo_status[] := '{done,canceled,dead_letter}';
+    v_queues    text[] := all_queues(p_endpoint.id);
     v_excess_id uuid;         -- the newest ended todo beyond retention_rows
     v_excess_at timestamptz;  -- when it ended; an older todo that ended later is kept
     v_last_id   uuid;
     v_ids       uuid[];
 begin
     if p_endpoint.retention_rows > 0 then
-        v_excess_id := (
-            (select t.id from todos t where t.endpoint_id = p_endpoint.id and t.status = 'done'
-               and t.finished_at is not null order by t.id desc)
-            union all
-            (select t.id from todos t where t.endpoint_id = p_endpoint.id and t.status = 'dead_letter'
-               and t.finished_at is not null order by t.id desc)
-            order by id desc offset p_endpoint.retention_rows limit 1);
+        v_excess_id := nth_ended_todo(array[p_endpoint.id], v_ended, p_endpoint.retention_rows + 1);
         v_excess_at := (select t.finished_at from todos t where t.id = v_excess_id);
     end if;
     v_last_id := greatest(v_excess_id, new_id(p_cutoff));
 
     with deleted as (
         delete from todos where ctid = any (array(
-            select ended.ctid from unnest('{done,dead_letter}'::todo_status[]) s, lateral (
-                select t.ctid from todos t
-                where t.endpoint_id = p_endpoint.id and t.status = s and t.finished_at is not null and t.id <= v_last_id
-                  and (t.finished_at < p_cutoff
-                       or (t.id <= v_excess_id and t.finished_at <= v_excess_at))
-                  and (t.status = 'done' or t.dependents is null
-                       or not exists (select from todos d where d.id = any (t.dependents) and d.finished_at is null))
-                order by t.id, t.queue  -- the order of todos_finished
-                limit p_limit for update skip locked) ended
-            limit p_limit))
+            select t.ctid from todos t
+            where t.endpoint_id = p_endpoint.id and t.status = any (v_ended) and t.queue = any (v_queues)
+              and t.id <= v_last_id
+              and (t.finished_at < p_cutoff or (t.id <= v_excess_id and t.finished_at <= v_excess_at))
+              and not exists (select from dependencies d where d.after_id = t.id
+                              and (select w.status from todos w where w.id = d.todo_id) <> 'done')
+            limit p_limit for update skip locked))
         returning id)
     select array_agg(id) into v_ids from deleted;
     if v_ids is null then
         return 0;
     end if;
 
+    delete from dependencies d where d.todo_id = any (v_ids);
     delete from attempts a where a.endpoint_id = p_endpoint.id and a.todo_id = any (v_ids);
     delete from doorbell_rings r where r.endpoint_id = p_endpoint.id and r.todo_id = any (v_ids);
     return cardinality(v_ids);
-end $$;
-
-
-create or replace function switchboard_private.prune_events(p_endpoint endpoints, p_cutoff_id uuid, p_limit integer)
-returns integer
-language plpgsql
-as $$
-declare
-    v_count   integer;
-    v_last_id uuid := greatest(p_cutoff_id, (
-        select e.id from events e where e.endpoint_id = p_endpoint.id and p_endpoint.retention_rows > 0
-        order by e.id desc offset p_endpoint.retention_rows limit 1));
-begin
-    delete from events where ctid = any (array(
-        select e.ctid from events e
-        where e.endpoint_id = p_endpoint.id and e.id <= v_last_id
-          and (select t.id from todos t where t.id = e.todo_id) is null
-        order by e.id limit p_limit for update skip locked));
-    get diagnostics v_count = row_count;
-    return v_count;
 end $$;

@@ -8,7 +8,7 @@
 
 create or replace function switchboard.aggregate_statistics() returns integer
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set search_path = switchboard_private, pg_temp set jit = off
 as $$
 declare
     v_batch constant integer := 30000;
@@ -20,7 +20,7 @@ begin
     v_count := aggregate_activity(v_batch);
     perform check_for_loops(), store_counts();
     -- Last, because the workers of these todos have to wait until this transaction ends.
-    perform count_running_claims(), mark_used_up_windows();
+    perform count_running_claims();
     v_count := v_count + aggregate_activity(5000);
     update maintenance_jobs j set has_more = v_count >= 5000 where j.name = 'aggregate_statistics';
     return v_count;
@@ -76,7 +76,7 @@ begin
                 select t.ctid from todos t
                 where t.endpoint_id = e.id and t.status = 'claimed' and t.due_at is not null
                   and t.counted_claims < t.claims
-                order by t.due_at for no key update skip locked) running
+                order by t.queue, t.due_at for no key update skip locked) running
             limit 5000))
         returning endpoint_id, queue, attempt, claimed_at, pending_since)
     insert into activity (endpoint_id, amount, queue, attempt, claimed_at, waited_from)
@@ -99,6 +99,10 @@ as $$
               union all
               select endpoint_id, queue, 'claimed', claimed_at, amount, claimed_at - waited_from
               from taken where waited_from is not null
+              union all
+              select endpoint_id, queue, 'charged', claimed_at, amount, null
+              from taken where waited_from is not null
+                and (endpoint_id, queue) in (select endpoint_id, name from queues q where policy_json(q) is not null)
               union all
               select endpoint_id, queue, 'attempt:' || case when attempt < 5 then attempt::text else '5+' end,
                      claimed_at, amount, null

@@ -3,10 +3,10 @@
 
 -- actor and webhook_id are null if the agent calls create_todo.
 create or replace function switchboard_private.self_feeding_queues(p_endpoint_ids uuid[])
-returns table (endpoint_id uuid, queue text, webhook_id uuid, actor text, count integer)
+returns table (endpoint text, queue text, webhook_id uuid, actor text, count integer)
 language sql
 as $$
-    select c.endpoint_id, c.queue, c.webhook_id, c.actor, c.count
+    select endpoint_slug(c.endpoint_id), c.queue, c.webhook_id, c.actor, c.count
     from loop_checks c left join webhooks w on w.endpoint_id = c.endpoint_id and w.id = c.webhook_id
     where c.endpoint_id = any (p_endpoint_ids) and c.report_until > switchboard_private.now()
       and (c.webhook_id is null
@@ -35,15 +35,23 @@ create or replace function switchboard_private.find_loop(p_endpoint_id uuid, p_q
 returns table (webhook_id uuid, actor text, count bigint, report_until timestamptz)
 language sql
 as $$
-    with done as (
-        select t.*, lead(t.created_at) over (series order by t.created_at) as next_at, count(*) over series as total
-        from loop_candidates(p_endpoint_id, p_queue) t window series as (partition by t.webhook_id, t.actor, t.subject)
+    with done as (  -- "just after" ends at deadline, earlier for an agent's todos, because they have no subject
+        select e.webhook_id, e.actor, e.subject, t.created_at, t.claimed_at,
+               t.finished_at + least('10 seconds',
+                   case t.trust_mode when 'agent' then t.finished_at - t.claimed_at end) as deadline,
+               lead(t.created_at) over (series order by t.created_at) as next_at, count(*) over series as total
+        from (select * from newest_todos(p_endpoint_id, p_queue, 'done') limit 200) t
+        left join lateral (select * from events where endpoint_id = p_endpoint_id and id = t.event_id limit 1) e on true
+        where t.trust_mode = 'agent' or e.actor is not null
+        window series as (partition by e.webhook_id, e.actor, e.subject)
     ), rounds as materialized (
-        select d.*, case
-            when d.next_at between d.claimed_at and d.deadline then d.next_at
+        select d.*, case when d.next_at between d.claimed_at and d.deadline then d.next_at else (
             -- If each todo causes several deliveries, the next todo is older than the claim.
-            else first_delivery(p_endpoint_id, d.webhook_id, d.actor, d.subject, d.claimed_at, d.deadline)
-        end as followed_at
+            select min(e.received_at)
+            from (select * from events where endpoint_id = p_endpoint_id and id > (select new_id(d.claimed_at))
+                  order by id limit 50) e
+            where (e.webhook_id, e.actor, e.subject) = (d.webhook_id, d.actor, d.subject)
+              and e.received_at > d.claimed_at and e.received_at <= d.deadline) end as followed_at
         from done d where d.total >= 10
     ), chains as (  -- a todo that nothing followed ends a chain
         select r.*, count(*) filter (where r.followed_at is null) over series as chain
@@ -53,38 +61,4 @@ as $$
     from chains c where c.followed_at is not null
     group by c.webhook_id, c.actor, c.subject, c.chain having count(distinct c.followed_at) >= 10
     order by max(c.deadline) desc limit 1
-$$;
-
-
--- Of the last 200 done todos of a queue, those that its agent or a known actor caused. "Just after" ends at deadline.
--- An agent's todos have no subject that sets them apart from those of a steady producer, so they get less time.
-create or replace function switchboard_private.loop_candidates(p_endpoint_id uuid, p_queue text)
-returns table (webhook_id uuid, actor text, subject text, created_at timestamptz, claimed_at timestamptz,
-               deadline timestamptz)
-language sql
-as $$
-    with done as (
-        select t.id, t.queue from todos t
-        where t.endpoint_id = p_endpoint_id and t.status = 'done' and t.finished_at is not null
-        order by t.id desc, t.queue desc limit 5000)  -- the order of todos_finished
-    select e.webhook_id, e.actor, e.subject, t.created_at, t.claimed_at,
-           t.finished_at + least('10 seconds', case when t.trust_mode = 'agent' then t.finished_at - t.claimed_at end)
-    from todos t
-    left join lateral (select * from events where endpoint_id = p_endpoint_id and id = t.event_id limit 1) e on true
-    where t.id = any (array(select d.id from done d where d.queue = p_queue order by d.id desc limit 200))
-      and (t.trust_mode = 'agent' or e.actor is not null)
-$$;
-
-
--- When the first such delivery of a period arrived. Reads at most 50 events.
-create or replace function switchboard_private.first_delivery(
-    p_endpoint_id uuid, p_webhook_id uuid, p_actor text, p_subject text, p_from timestamptz, p_until timestamptz)
-returns timestamptz
-language sql strict
-as $$
-    select min(e.received_at)
-    from (select * from events where endpoint_id = p_endpoint_id and id > (select new_id(p_from))
-          order by id limit 50) e
-    where (e.webhook_id, e.actor, e.subject) = (p_webhook_id, p_actor, p_subject)
-      and e.received_at > p_from and e.received_at <= p_until
 $$;

@@ -4,23 +4,18 @@
 create or replace function switchboard.metrics(p_collector text)
 returns table (name text, labels jsonb, value double precision)
 language sql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set search_path = switchboard_private, pg_temp set jit = off
 as $$
-    with samples as (
-        select * from collect_queues() where p_collector = 'queues'
-        union all
-        select * from collect_totals() where p_collector = 'totals'
-        union all
-        select * from collect_admission() where p_collector = 'admission'
-        union all
-        select * from collect_notifications() where p_collector = 'notifications'
-        union all
-        select * from collect_maintenance() where p_collector = 'maintenance')
+    with labeled as (  -- the queues that were used first; if one left __other__, the counters there would fall
+        select queue
+        from (select queue, position from queue_totals
+              union all select 'quarantine', 0 union all select name, null from queues) candidates
+        group by queue order by min(position) nulls last, queue limit 49)
     select s.name,
-           case when s.labels->>'queue' not in (select labeled_queues()) then s.labels || '{"queue": "__other__"}'
+           case when s.labels->>'queue' not in (table labeled) then s.labels || '{"queue": "__other__"}'
                 else s.labels end,
            case when s.name like '%seconds' then max(s.value) else sum(s.value) end::double precision
-    from samples s group by 1, 2 order by 1, 2
+    from collect_samples(p_collector) s group by 1, 2 order by 1, 2
 $$;
 
 comment on function switchboard.metrics is
@@ -28,51 +23,55 @@ comment on function switchboard.metrics is
 Queues with the same name are added up over all endpoints.';
 
 
--- The queues that were used first always keep their label. If a queue left __other__, its counters would fall.
-create or replace function switchboard_private.labeled_queues() returns setof text
-language sql stable
+-- STABLE, so that it sees the same totals as its caller. Done todos are not read.
+create or replace function switchboard_private.collect_samples(p_collector text)
+returns table (name text, labels jsonb, value numeric)
+language plpgsql stable
 as $$
-    select queue
-    from (select queue, position from queue_totals
-          union all
-          select 'quarantine', 0
-          union all
-          select unnest(queues), null from endpoints) candidates
-    group by queue order by min(position) nulls last, queue limit 49
-$$;
+declare
+    v_now timestamptz := switchboard_private.now();
+begin
+    if p_collector = 'queues' then
+        return query
+        select m.* from endpoints e join queues q on q.endpoint_id = e.id, lateral (
+            select 'queue_todos', jsonb_build_object('queue', q.name, 'state', s), count
+            from counted_statuses() s, count_todos(e.id, q.name, s, p_limit => null) count
+            where count > 0 or q.name = any (e.queues)
+            union all
+            select 'queue_oldest_pending_seconds', jsonb_build_object('queue', q.name),
+                   extract(epoch from v_now - since)
+            from oldest_pending_at(e.id, q.name) since where since is not null) m
+        where e.active_until > v_now;
+    elsif p_collector = 'totals' then
+        return query select * from collect_totals();
+    elsif p_collector = 'admission' then
+        return query
+        select m.* from endpoints e, limited_queues(e) q, read_budget(e.id, q, p_limits_only => true) b, lateral (
+            select 'admission_policies', jsonb_build_object('queue', q, 'status', b.status), 1.0
+            union all
+            select 'admission_deferred_todos', jsonb_build_object('queue', q, 'reason', b.status),
+                   count_todos(e.id, q, 'pending', p_limit => null)
+            where b.status <> 'open') m
+        where e.active_until > v_now;
+    elsif p_collector = 'notifications' then
+        return query
+        select 'queue_stalled', jsonb_build_object('queue', q), (s.is_unattended is true)::integer::numeric
+        from endpoints e cross join unnest(e.queues) q
+        left join stalled_queues(array(select id from endpoints)) s on s.endpoint_id = e.id and s.queue = q
+        where e.active_until > v_now
+        union all select 'queue_stall_ledger_rows', '{}', count(*) from queue_notifications where nudges > 0
+        union all select 'notify_hooks_failing', '{}', count(h.failing_since)
+                  from endpoints e join notify_hooks h on h.endpoint_id = e.id where e.active_until > v_now;
+    elsif p_collector = 'maintenance' then
+        return query
+        select m.name, jsonb_build_object('name', j.name), m.value from switchboard.jobs j, lateral (values
+            ('maintenance_late', j.late::integer),
+            ('maintenance_age_seconds', extract(epoch from v_now - j.last_run_at))) m (name, value)
+        where m.value is not null;
+    end if;
+end $$;
 
 
--- Done todos are not read. Pending todos and dead letters are counted from their indexes alone.
-create or replace function switchboard_private.collect_queues() returns table (name text, labels jsonb, value numeric)
-language sql
-set enable_bitmapscan = off
-as $$
-    with active as (
-        select id, queues from endpoints where active_until > switchboard_private.now()
-    ), pending as (
-        select endpoint_id, assignee, queue, count(*) from todos where status = 'pending' group by 1, 2, 3
-    ), counts (endpoint_id, queue, state, count) as (
-        select endpoint_id, queue, 'pending'::todo_status, count from pending
-        union all
-        select endpoint_id, queue, status, count(*) from todos where due_at is not null group by 1, 2, 3
-        union all
-        select e.id, d.queue, 'dead_letter', d.count from active e, lateral (
-            select queue, count(*) from todos
-            where endpoint_id = e.id and status = 'dead_letter' and finished_at is not null group by queue) d
-        union all
-        select e.id, queue, state, 0
-        from active e, unnest(e.queues) queue, unnest(enum_range(null::todo_status)) state where state <> 'done')
-    select 'queue_todos', jsonb_build_object('queue', c.queue, 'state', c.state), c.count
-    from counts c join active e on e.id = c.endpoint_id
-    union all
-    select 'queue_oldest_pending_seconds', jsonb_build_object('queue', p.queue),
-           extract(epoch from switchboard_private.now() - first.waiting_since)
-    from pending p join active e on e.id = p.endpoint_id,
-    lateral (select waiting_since from pending_todos(e.id, p.queue, p.assignee) limit 1) first
-$$;
-
-
--- STABLE, so that it sees the same totals as labeled_queues.
 create or replace function switchboard_private.collect_totals() returns table (name text, labels jsonb, value numeric)
 language sql stable
 as $$
@@ -100,46 +99,4 @@ as $$
         ('delivery',  'webhook_deliveries_total',
          array['provider', part[2], 'trust_mode', sender_trust(part[2]), 'verdict', part[3]])) m (counter, name, labels)
     where m.counter = part[1]
-$$;
-
-
-create or replace function switchboard_private.collect_admission()
-returns table (name text, labels jsonb, value numeric)
-language sql
-set enable_bitmapscan = off
-as $$
-    select m.* from active_budgets() b, lateral (
-        select 'admission_policies', jsonb_build_object('queue', b.queue, 'status', b.status), 1
-        union all
-        select 'admission_deferred_todos', jsonb_build_object('queue', b.queue, 'reason', b.status),
-               count_pending(b.endpoint, b.queue, p_limit => null)
-        where b.status <> 'open') m
-$$;
-
-
-create or replace function switchboard_private.collect_notifications()
-returns table (name text, labels jsonb, value numeric)
-language sql
-as $$
-    select 'queue_stalled', jsonb_build_object('queue', s.queue), 1
-    from stalled_queues(array(select id from endpoints)) s
-    union all
-    select 'queue_stalled', jsonb_build_object('queue', queue), 0
-    from endpoints e, unnest(e.queues) queue where e.active_until > switchboard_private.now()
-    union all
-    select 'queue_stall_ledger_rows', '{}', count(*) from queue_stall_nudges
-    union all
-    select 'notify_hooks_failing', '{}', count(*) from failing_hooks()
-$$;
-
-
-create or replace function switchboard_private.collect_maintenance()
-returns table (name text, labels jsonb, value numeric)
-language sql
-as $$
-    select 'maintenance_late', jsonb_build_object('name', j.name), j.late::integer from switchboard.jobs j
-    union all
-    select 'maintenance_age_seconds', jsonb_build_object('name', j.name),
-           extract(epoch from switchboard_private.now() - j.last_run_at)
-    from switchboard.jobs j where j.last_run_at is not null
 $$;

@@ -1,163 +1,147 @@
--- What needs a person's attention. Each function below finds some kinds of problem; op_list_problems ranks them.
--- A problem has a kind, a summary and the time when it began. Its other fields depend on the kind.
+-- What needs a person's attention. A problem has a kind, an endpoint, a queue, the time when it began, and facts that
+-- depend on its kind. py/switchboard/wording.py turns them into sentences.
+--
+-- Open boards read this every second, so every read of todos has a limit. docs/monitoring.md lists the limits.
 
 create or replace function switchboard_private.op_list_problems(p_request request) returns jsonb
+language sql
+as $$
+    select jsonb_build_object('total', count(*), 'problems', rank_problems(array_agg(p), page_size(p_request)))
+    from find_problems(p_request.endpoint_ids) p where matches_filter(p_request, 'queue', p->>'queue')
+$$;
+
+
+create or replace function switchboard_private.find_problems(p_endpoint_ids uuid[]) returns setof jsonb
 language plpgsql
-set plan_cache_mode = force_generic_plan set enable_bitmapscan = off
+set plan_cache_mode = force_generic_plan
 as $$
 declare
-    v_now timestamptz := switchboard_private.now();
+    v_now       timestamptz := switchboard_private.now();
+    v_endpoints endpoints[] := array(
+        select e from endpoints e where e.id = any (p_endpoint_ids) and e.active_until > v_now);
 begin
-    return (
-        with problems (problem) as (
-            select jsonb_build_object('kind', 'maintenance_late', 'summary', 'Maintenance is late',
-                                      'since', min(j.last_run_at), 'detail', string_agg(j.name, ', ' order by j.name))
-            from switchboard.jobs j where j.late having count(*) > 0
-            union all
-            select problem || jsonb_build_object('endpoint', e.slug)
-            from endpoints e, lateral (
-                select todo_problems(e, v_now) union all select queue_problems(e, v_now) union all
-                select dead_letter_problems(e, v_now) union all select hook_and_webhook_problems(e, v_now)) p (problem)
-            where e.id = any (p_request.endpoint_ids) and e.active_until > v_now)
-        select jsonb_build_object('total', count(*),
-                                  'problems', rank_problems(array_agg(problem), page_size(p_request)))
-        from problems where not p_request.arguments ? 'queue' or problem->'queue' = p_request.arguments->'queue');
+    return query
+    select to_jsonb(p) - 'facts' || p.facts
+    from (select * from todo_problems(v_endpoints, v_now)
+          union all select * from queue_problems(v_endpoints, v_now)
+          union all select * from unclaimable_todos(v_endpoints)
+          union all
+          select 'hook_failing', e.slug, null, h.failing_since,
+                 jsonb_build_object('id', h.id, 'host', substring(h.url from '//([^/?]+)'), 'error', h.last_error)
+          from unnest(v_endpoints) e join notify_hooks h on h.endpoint_id = e.id where h.failing_since is not null
+          union all
+          select 'deliveries_refused', e.slug, w.queue, min(r.received_at), jsonb_build_object(
+              'id', w.id, 'source_type', w.source_type, 'count', count(*), 'reasons', array_agg(distinct r.reason))
+          from unnest(v_endpoints) e
+          join refused_deliveries r on r.endpoint_id = e.id and r.id > (select new_id(v_now - interval '1 hour'))
+          join webhooks w on w.endpoint_id = e.id and w.id = r.webhook_id
+          group by e.slug, w.endpoint_id, w.id
+          union all
+          select 'maintenance_late', null, null, min(j.last_run_at),
+                 jsonb_build_object('jobs', array_agg(j.name order by j.name))
+          from switchboard.jobs j where j.late having count(*) > 0) p;
 end $$;
 
 
-create or replace function switchboard_private.todo_problems(p_endpoint endpoints, p_now timestamptz)
-returns setof jsonb
-language plpgsql
+create or replace function switchboard_private.todo_problems(p_endpoints endpoints[], p_now timestamptz)
+returns table (kind text, endpoint text, queue text, since timestamptz, facts jsonb)
+language sql stable
 as $$
-declare
-    v_longest interval := p_endpoint.max_claim_seconds * interval '1 second';
-begin
-    return query
-    select jsonb_build_object('kind', 'question', 'summary', t.result->'question', 'since', t.due_at, 'queue', t.queue,
-        'id', t.id, 'detail', t.title, 'choices', t.result->'choices', 'question_number', t.claims)
-    from todos t
-    where t.endpoint_id = p_endpoint.id and has_open_question(t)
-    order by t.due_at limit 200;
-
-    return query
-    select jsonb_build_object('kind', 'long_claim', 'since', t.claimed_at, 'until', t.claimed_at + v_longest,
-        'summary', format(case when t.claimed_at < p_now - 0.8 * v_longest then 'A claim by %s is near its time limit'
-                               else '%s has worked on one todo for over an hour' end, t.owner),
-        'queue', t.queue, 'id', t.id, 'detail', t.title)
-    from first_due_todos(p_endpoint.id, 'claimed') t where t.claimed_at < p_now - least('1 hour', 0.8 * v_longest);
-
-    -- Checks the oldest blocked todos: up to 20 dependencies of each, and 2,000 in all.
-    return query
-    select jsonb_build_object('kind', 'blocked', 'since', min(d.created_at), 'queue', d.queue, 'count', count(*),
-        'summary', count_text(count(*), 'todo is', 'todos are') || ' blocked by a dead letter',
-        'id', b.id, 'detail', coalesce(b.title, 'The dead letter has been deleted.'))
-    from (select t.queue, t.created_at, unnest(t.blocked_by[:20]) as id
-          from first_due_todos(p_endpoint.id, 'blocked') t limit 2000) d
-    left join lateral (select t.id, t.title, t.status from todos t where t.id = d.id offset 0) b on true
-    where b.status = 'dead_letter' or b.id is null
-    group by d.queue, d.id, b.id, b.title;
-end $$;
-
-
-create or replace function switchboard_private.queue_problems(p_endpoint endpoints, p_now timestamptz)
-returns setof jsonb
-language plpgsql
-as $$
-begin
-    return query
-    with stalled as (select * from stalled_queues(array[p_endpoint.id]))
-    select jsonb_build_object('kind', 'stalled', 'summary', 'Todos are ready, but nobody claims them',
-        'since', s.waiting_since, 'queue', s.queue, 'id', s.todo_id, 'detail', case
-            when s.nudges > 0 then count_text(s.nudges, 'nudge', 'nudges') || ' had no effect. Check the worker.'
-            when p_endpoint.has_notify_hooks then 'Check that a worker is running.'
-            else 'Start a worker, or add a notify hook that starts one.' end)
-    from stalled s
+    select 'question', e.slug, t.queue, t.asked_at, jsonb_build_object('id', t.id, 'title', t.title,
+        'question', t.result->'question', 'choices', t.result->'choices', 'question_number', t.claims)
+    from unnest(p_endpoints) e,
+         lateral (select * from todos where endpoint_id = e.id and asked_at is not null order by asked_at limit 200) t
     union all
-    select jsonb_build_object('kind', 'backlog', 'summary', 'Todos have been ready for over an hour',
-        'since', since, 'queue', q, 'detail', 'The queue may need more workers.')
-    from unnest(p_endpoint.queues) q, oldest_pending_at(p_endpoint, q) since
-    where since < p_now - interval '1 hour' and q not in (select queue from stalled) and has_room(p_endpoint, q);
-
-    return query
-    select jsonb_build_object('kind', b.status, 'queue', q, 'until', b.next_eligible_at, 'detail', b.pause_reason,
-        'summary', case b.status
-            when 'paused' then 'The queue is paused'
-            when 'admission_unavailable' then 'The time zone of the budget no longer exists'
-            else format('The budget of %s per %s is used up', count_text(b.max_claims_per_window, 'claim', 'claims'),
-                        b.policy #>> '{window,period}') end,
-        'budget_is_zero', nullif(0 in (b.max_in_flight, b.max_claims_per_window), false))
-    from unnest(p_endpoint.limited_queues) q, read_budget(p_endpoint.id, q, p_limits_only => true) b
-    where q = any (p_endpoint.queues) and b.status not in ('open', 'in_flight_full');
-
-    return query
-    select jsonb_build_object('kind', 'quarantine', 'queue', 'quarantine', 'count', n,
-        'since', oldest_pending_at(p_endpoint, 'quarantine'),
-        'summary', concat(case n when 1000 then 'At least ' end,
-                          count_text(n, 'todo is', 'todos are'), ' in quarantine'))
-    from count_pending(p_endpoint, 'quarantine', 1000) n where n > 0;
-
-    return query
-    select jsonb_build_object('kind', 'loop', 'summary', 'The queue may be feeding itself', 'queue', s.queue,
-        'id', s.webhook_id, 'count', s.count,
-        'detail', format('%s todos in a row came from %s.', s.count, coalesce(s.actor, 'its own agent')))
-    from self_feeding_queues(array[p_endpoint.id]) s;
-end $$;
+    select 'long_claim', e.slug, q, t.claimed_at, jsonb_build_object('id', t.id, 'title', t.title, 'owner', t.owner,
+        'until', t.claimed_at + longest, 'near_limit', t.claimed_at < p_now - 0.8 * longest)
+    from unnest(p_endpoints) e, make_interval(secs => e.max_claim_seconds) longest, unnest(all_queues(e.id)) q,
+         lateral (select * from claimed_todos(e.id, q) limit 1000) t
+    where t.claimed_at < p_now - least('1 hour', 0.8 * longest)
+    union all
+    select 'dead_letters', e.slug, q, min(d.since), jsonb_build_object('count', current_count(e.id, q, 'dead_letter'),
+        'errors', (array_agg(to_jsonb(d) - 'since' order by d.count desc, d.error))[:3])
+    from unnest(p_endpoints) e, unnest(e.queues) q, lateral (
+        select left(coalesce(result_text(t.result), ''), 120) collate "C" as error, count(*),
+               min(t.finished_at) as since
+        from (select * from newest_todos(e.id, q, 'dead_letter') limit 100) t
+        where t.finished_at > p_now - interval '7 days' group by 1) d
+    group by e.id, e.slug, q
+$$;
 
 
--- One problem for each queue, with the three most frequent errors of its newest 100 dead letters. Those that were
--- discarded or that ended over a week ago need no attention. At most 2,000 are read to get past discarded ones.
--- The count is an upper limit if some were not read.
-create or replace function switchboard_private.dead_letter_problems(p_endpoint endpoints, p_now timestamptz)
-returns setof jsonb
-language plpgsql
+-- An endpoint without claim and claim_next is no problem in itself, because programs with switchboard_app need no
+-- grant. So claim_granted only explains why todos wait.
+create or replace function switchboard_private.queue_problems(p_endpoints endpoints[], p_now timestamptz)
+returns table (kind text, endpoint text, queue text, since timestamptz, facts jsonb)
+language sql stable
 as $$
-begin
-    return query
-    with newest as (
-        select c.queue, c.count as total, d.*
-        from current_counts(p_endpoint, 'dead_letter') c, lateral (
-            select left(coalesce(result_text(t.result), ''), 120) collate "C" as error, t.finished_at,
-                   is_discarded(t.result) as discarded,
-                   count(nullif(is_discarded(t.result), true)) over (rows unbounded preceding) as number
-            from (select t.result, t.finished_at from todos t  -- BETWEEN keeps the planner on todos_finished
-                  where t.endpoint_id = p_endpoint.id and t.status between 'dead_letter' and 'dead_letter'
-                    and t.finished_at is not null and t.queue = c.queue
-                  order by t.status desc, t.id desc limit least(c.count, 2000)) t) d
-        where c.queue = any (p_endpoint.queues) and d.number <= 100
-    ), counts as (
-        select queue, total, count(*) filter (where discarded) as discarded from newest group by queue, total
-    ), errors as (
-        select queue, error, count(*), min(finished_at) as since,
-               row_number() over (partition by queue order by count(*) desc, error) as rank
-        from newest where not discarded and finished_at > p_now - interval '7 days' group by queue, error)
-    select jsonb_build_object('kind', 'dead_letters', 'since', min(e.since), 'queue', c.queue,
-        'count', c.total - c.discarded,
-        'summary', concat(case when c.total - c.discarded > 100 then 'Up to ' end,
-                          count_text(c.total - c.discarded, 'dead letter', 'dead letters')),
-        'detail', 'Not counting ' || count_text(nullif(c.discarded, 0), 'that was', 'that were') || ' discarded.',
-        'errors', jsonb_agg(jsonb_build_object('error', e.error, 'count', e.count) order by e.rank))
-    from counts c join errors e on e.queue = c.queue and e.rank <= 3
-    group by c.queue, c.total, c.discarded;
-end $$;
+    with stalled as materialized (select * from stalled_queues(array(select id from unnest(p_endpoints)))
+                                  where is_unattended)
+    select case when s.todo_id is null then 'backlog' else 'stalled' end, e.slug, q, coalesce(s.ready_since, oldest),
+           jsonb_build_object('id', s.todo_id, 'count', current_count(e.id, q, 'pending'), 'nudges', s.nudges,
+               'has_notify_hooks', e.has_notify_hooks, 'claim_granted', e.operations && '{claim,claim_next}')
+    from unnest(p_endpoints) e cross join unnest(e.queues) q cross join oldest_pending_at(e.id, q) oldest
+    left join stalled s on s.endpoint_id = e.id and s.queue = q
+    where s.todo_id is not null or (oldest < p_now - interval '1 hour' and has_room(e, q))
+    union all
+    select case when 0 in (b.max_in_flight, b.max_claims_per_window) then 'zero_budget' else b.status end, e.slug, q,
+           null, jsonb_build_object('count', count_waiting(e.id, q), 'until', b.next_eligible_at, 'policy', b.policy,
+                                    'pause_reason', b.pause_reason)
+    from unnest(p_endpoints) e, limited_queues(e) q, read_budget(e.id, q, p_limits_only => true) b
+    where b.status not in ('open', 'in_flight_full')
+    union all
+    select 'loop', l.endpoint, l.queue, null,
+           jsonb_build_object('id', l.webhook_id, 'actor', l.actor, 'count', l.count)
+    from self_feeding_queues(array(select id from unnest(p_endpoints))) l
+$$;
 
 
-create or replace function switchboard_private.hook_and_webhook_problems(p_endpoint endpoints, p_now timestamptz)
-returns setof jsonb
-language plpgsql
+-- Live todos that nobody can claim until a person acts.
+create or replace function switchboard_private.unclaimable_todos(p_endpoints endpoints[])
+returns table (kind text, endpoint text, queue text, since timestamptz, facts jsonb)
+language sql stable
 as $$
-declare
-    v_hour_ago uuid := new_id(p_now - interval '1 hour');
-begin
-    return query
-    select jsonb_build_object('kind', 'hook_failing', 'summary', 'A notify hook is failing', 'since', h.failing_since,
-        'id', h.id, 'detail', substring(h.url from '//([^/?]+)') || ': ' || h.last_error)
-    from notify_hooks h where h.endpoint_id = p_endpoint.id and h.failing_since is not null;
+    select case q when 'quarantine' then q else 'queue_removed' end, e.slug, q,
+           case q when 'quarantine' then oldest_pending_at(e.id, q) end, jsonb_build_object('count', waiting)
+    from unnest(p_endpoints) e, lateral (select unnest(all_queues(e.id)) except select unnest(e.queues)) other (q),
+         count_waiting(e.id, q) waiting
+    where waiting > 0
+    union all
+    select 'unknown_assignee', e.slug, q, null, jsonb_build_object('assignee', a, 'count', count(*))
+    from unnest(p_endpoints) e, unknown_assignees(e) a, unnest(e.queues) q,
+         lateral (select from trusted_todos(e.id, q, a) limit 1000) t
+    group by e.slug, q, a
+    union all
+    select 'blocked', e.slug, q, min(b.created_at),
+           jsonb_build_object('id', b.id, 'title', b.title, 'status', b.status, 'count', count(*))
+    from unnest(p_endpoints) e, unnest(e.queues) q, lateral (
+        select t.created_at, first.*
+        from (select * from oldest_todos(e.id, q, 'blocked') limit 1000) t,
+             lateral (select * from blocking_todos(t.id) limit 20) first
+        limit 1000) b
+    where b.is_stuck group by e.slug, q, b.id, b.title, b.status
+$$;
 
-    return query
-    select jsonb_build_object('kind', 'deliveries_refused', 'since', min(r.received_at), 'queue', w.queue, 'id', w.id,
-        'summary', count_text(count(*), 'delivery was', 'deliveries were') || ' refused in the last hour',
-        'count', count(*), 'detail', w.source_type || ': ' || string_agg(distinct replace(r.reason, '_', ' '), ', '))
-    from refused_deliveries r join webhooks w on w.endpoint_id = r.endpoint_id and w.id = r.webhook_id
-    where r.endpoint_id = p_endpoint.id and r.id > v_hour_ago
-    group by w.endpoint_id, w.id;
-end $$;
+
+-- The assignees of pending todos that the endpoint no longer has. Reads one todo of each assignee.
+create or replace function switchboard_private.unknown_assignees(p_endpoint endpoints) returns setof text
+language sql stable
+as $$
+    with recursive found (assignee) as (
+        select '' collate "C"
+        union all
+        select (select t.assignee from todos t
+                where t.endpoint_id = p_endpoint.id and t.assignee > f.assignee
+                  and t.status = 'pending' and t.trust_mode <> 'open'
+                order by t.assignee limit 1)
+        from found f where f.assignee is not null)
+    select assignee from found where assignee <> '' and assignee <> all (p_endpoint.assignees)
+$$;
+
+
+create or replace function switchboard_private.count_waiting(p_endpoint_id uuid, p_queue text) returns numeric
+language sql stable
+as $$
+    select sum(current_count(p_endpoint_id, p_queue, s))
+    from unnest('{pending,scheduled,blocked,retrying}'::todo_status[]) s
+$$;

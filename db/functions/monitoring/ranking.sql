@@ -3,8 +3,9 @@ create or replace function switchboard_private.rank_problems(p_problems jsonb[],
 language plpgsql immutable
 as $$
 declare
-    v_ranking constant text[] := '{question, maintenance_late, stalled, admission_unavailable, loop, long_claim,
-        dead_letters, blocked, hook_failing, deliveries_refused, window_exhausted, backlog, quarantine, paused}';
+    v_ranking constant text[] := '{question, maintenance_late, stalled, queue_removed, unknown_assignee,
+        admission_unavailable, loop, long_claim, dead_letters, blocked, hook_failing, deliveries_refused, zero_budget,
+        window_exhausted, backlog, quarantine, paused}';
 begin
     return array(
         select jsonb_strip_nulls(problem)

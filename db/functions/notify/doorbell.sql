@@ -4,7 +4,9 @@
 -- The open streams of an endpoint take turns, whichever server they are on. Each asks for a ring when it is notified,
 -- and every few seconds. Only the stream that has gone longest without a ring gets one; it then notifies the next.
 
-create or replace function switchboard.take_doorbell(p_endpoint text, p_stream uuid, p_listener_pids integer[])
+-- Records that a stream is open. If it is the stream's turn, returns a ready todo to ring for.
+-- p_listener_pids: the backends of the server's LISTEN connections. In a cluster, it has one for each shard.
+create or replace function switchboard_server.take_doorbell(p_endpoint text, p_stream uuid, p_listener_pids integer[])
 returns table (todo_id uuid, queue text, kind text, title text)
 language plpgsql security definer
 set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
@@ -15,7 +17,7 @@ declare
     v_rung_at  timestamptz;
     v_todo_id  uuid;
 begin
-    if (v_endpoint.active_until > v_now) is not true then
+    if (v_endpoint.active_until > v_now and may_read_todos(v_endpoint)) is not true then
         return;
     end if;
     insert into doorbell_streams as s (endpoint_id, id, listener_pids, seen_at)
@@ -38,15 +40,10 @@ begin
     end if;
 end $$;
 
-comment on function switchboard.take_doorbell is
-'For the server: records that a stream is open. If it is the stream''s turn, returns a ready todo to ring for.
-A todo rings at once, and again after 5 minutes, 20 minutes, 1 hour and 6 hours. Only the first 1,000 of a queue ring.
-p_listener_pids: the backends of the server''s LISTEN connections. In a cluster, it has one for each shard.';
 
-
-create or replace function switchboard.close_doorbell(p_endpoint text, p_stream uuid) returns void
+create or replace function switchboard_server.close_doorbell(p_endpoint text, p_stream uuid) returns void
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set search_path = switchboard_private, pg_temp
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint);
@@ -56,9 +53,6 @@ begin
       and (s.id = p_stream or s.seen_at < switchboard_private.now() - interval '1 hour');  -- left by a crash
     perform pg_notify('switchboard_internal', next_stream(v_endpoint.id, null)::text);
 end $$;
-
-comment on function switchboard.close_doorbell is
-'For the server: records that a stream has ended, and passes its turn to the next one.';
 
 
 -- The stream whose turn it is. Nobody waits for a server that has lost its LISTEN connection or has stopped asking.
@@ -84,35 +78,21 @@ declare
     v_delays  interval[]  := '{5 minutes, 20 minutes, 1 hour, 6 hours}';
     v_todo_id uuid;
 begin
-    -- Reset the ring count of a deferred queue's oldest todo, so that the queue rings as soon as it reopens.
-    delete from doorbell_rings r
-    where r.endpoint_id = p_endpoint.id and r.todo_id = any (array(
-        select t.id from unnest(p_endpoint.limited_queues) q, oldest_trusted_todo(p_endpoint, q) t
-        where not has_room(p_endpoint, q)));
-
     insert into doorbell_rings as rung (endpoint_id, todo_id, claims, rings, last_rung_at)
     select p_endpoint.id, t.id, t.claims, coalesce(r.rings, 0) + 1, v_now
-    from unnest(p_endpoint.queues) q
-    cross join unnest(array['', p_endpoint.slug]) a
-    cross join lateral (select * from pending_todos(p_endpoint.id, q, a) p
-                        where p.trust_mode <> 'open' limit ring_limit(p_endpoint, q)) t
+    from queue_notifications n
+    cross join ready_todos(p_endpoint, n.queue, 1000, array[p_endpoint.slug]) with ordinality t
     left join lateral (select * from doorbell_rings d
                        where d.endpoint_id = p_endpoint.id and d.todo_id = t.id and d.claims = t.claims
                        limit 1) r on true
-    where (r.rings is null or r.last_rung_at + v_delays[r.rings] <= v_now)
-      and (not p_only_new or t.waiting_since > v_now - interval '1 minute')
+    where n.endpoint_id = p_endpoint.id
+      and (r.rings is null or r.last_rung_at + v_delays[r.rings] <= v_now
+           or r.last_rung_at < t.pending_since                      -- it was moved or retried
+           or (t.ordinality = 1 and r.last_rung_at < n.reopened_at))
+      and (not p_only_new or t.pending_since > v_now - interval '1 minute')
     order by t.id limit 1
     on conflict (endpoint_id, todo_id, claims) do update set rings = excluded.rings, last_rung_at = v_now
     where rung.rings < excluded.rings  -- false if another server has just taken this ring
     returning rung.todo_id into v_todo_id;
     return v_todo_id;
 end $$;
-
-
--- How many todos of a queue may ring: no more than its budget lets agents claim.
-create or replace function switchboard_private.ring_limit(p_endpoint endpoints, p_queue text) returns integer
-language sql
-as $$
-    select least(1000, case when p_queue = any (p_endpoint.limited_queues)
-                            then (read_budget(p_endpoint.id, p_queue, p_limits_only => true)).claims_allowed end)
-$$;

@@ -7,20 +7,23 @@ as $$
 declare
     v_endpoint endpoints := lock_endpoint((p_request.endpoint).id);
     v_queues   text[]    := text_array(p_request.arguments->'queues');
+    v_types    text[]    := coalesce(text_array(p_request.arguments->'types'), '{todo.ready}');
     v_hook     notify_hooks;
 begin
-    perform check_active(v_endpoint);
+    perform check_active(v_endpoint), check_length('url', p_request.arguments->>'url', 2000);
+    perform checked_choice('types[]', t, '{todo.ready,todo.question}') from unnest(v_types) t;
     perform check_queue(v_endpoint, q) from unnest(v_queues) q;
-    if p_request.arguments->>'url' !~ '^https?://[][A-Za-z0-9._:-]+([/?][!-~]*)?$' then
+    if (p_request.caller).role = 'agent' and not may_read_todos(v_endpoint) then
+        perform raise_error('forbidden', 'a hook gets titles, which this endpoint may not read; ask its owner');
+    elsif p_request.arguments->>'url' !~ '^https?://[][A-Za-z0-9._:-]+([/?][!-~]*)?$' then
         perform raise_invalid('url', 'must be an http or https URL without a user name, password or spaces');
     elsif (select count(*) from notify_hooks h where h.endpoint_id = v_endpoint.id) >= 5 then
         perform raise_error('limit_exceeded', 'an endpoint can have 5 notify hooks; delete one first');
     end if;
 
     insert into notify_hooks (endpoint_id, url, queues, types, encrypted_secret, created_at)
-    values (v_endpoint.id, p_request.arguments->>'url', v_queues,
-            coalesce(text_array(p_request.arguments->'types'), '{todo.ready}'),
-            required_secret(p_request), switchboard_private.now())
+    values (v_endpoint.id, p_request.arguments->>'url', v_queues, v_types, required_secret(p_request),
+            switchboard_private.now())
     returning * into v_hook;
     perform refresh_endpoint(v_endpoint.id), write_audit(p_request, v_hook.id::text, null, hook_json(v_hook));
     return jsonb_build_object('hook', hook_json(v_hook), 'signing_secret', null);
@@ -30,9 +33,9 @@ end $$;
 create or replace function switchboard_private.op_list_notify_hooks(p_request request) returns jsonb
 language sql
 as $$
-    select bounded_list(p_request, 'hooks', array(
+    select jsonb_build_object('hooks', array(
         select hook_json(h) from notify_hooks h where h.endpoint_id = any (p_request.endpoint_ids)
-        order by h.created_at), '{queues}')
+        order by h.created_at))
 $$;
 
 
@@ -83,7 +86,7 @@ end $$;
 create or replace function switchboard_private.op_list_hook_calls(p_request request) returns jsonb
 language sql
 as $$
-    select page_answer(p_request, 'calls', array(
+    select page_response(p_request, 'calls', array(
         select hook_call_json(o) from outbox o
         where o.endpoint_id = (p_request.endpoint).id and o.hook_id = p_request.id and o.id < page_start(p_request)
         order by o.id desc limit page_size(p_request) + 1))

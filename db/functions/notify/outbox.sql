@@ -1,7 +1,9 @@
 -- The outbox holds the calls of notify hooks. A call is added in the transaction that makes its todo ready, so a crash
 -- cannot lose it. Any number of servers take calls, send them and report the outcome.
 
-create or replace function switchboard.take_hook_calls(
+-- Report each call with finish_hook_call within 15 seconds, or it is returned again with the same id.
+-- p_sending: the hook id of each call that this server is still sending. These count towards p_limit_per_hook.
+create or replace function switchboard_server.take_hook_calls(
     p_limit integer default 10, p_limit_per_hook integer default 100, p_sending uuid[] default '{}')
 returns table (endpoint_id uuid, hook_id uuid, id uuid, try integer, url text, encrypted_secrets bytea[], body jsonb)
 language plpgsql security definer
@@ -30,9 +32,8 @@ begin
         exit when v_taken >= least(coalesce(p_limit, 10), 100);
         continue when cardinality(array_positions(p_sending, (v_due.hook).id)) >= p_limit_per_hook;
         select * into v_call from outbox o
-        where o.endpoint_id = (v_due.hook).endpoint_id and o.id = v_due.id and (o.due_at <= v_now) is true
-        for update skip locked;
-        continue when not found;
+        where o.endpoint_id = (v_due.hook).endpoint_id and o.id = v_due.id for update skip locked;
+        continue when not found or v_call.outcome is not null or v_call.due_at > v_now;
 
         if v_due.turn = 100 and (v_due.hook).disabled_until is null then  -- there may be more: ask again at once
             perform pg_notify('switchboard_internal', 'outbox');
@@ -48,13 +49,9 @@ begin
     end loop;
 end $$;
 
-comment on function switchboard.take_hook_calls is
-'For the server: returns up to p_limit (at most 100) calls of notify hooks to send. Report each with finish_hook_call
-within 15 seconds, or it is returned again with the same id. Calls for todos that are no longer ready are skipped.
-p_sending: the hook id of each call that this server is still sending. These count towards p_limit_per_hook.';
 
-
-create or replace function switchboard.finish_hook_call(
+-- p_error is null after a success. A hook that has failed for a day is disabled and tried hourly until it succeeds.
+create or replace function switchboard_server.finish_hook_call(
     p_endpoint text, p_id uuid, p_try integer, p_error text default null)
 returns void
 language plpgsql security definer
@@ -92,10 +89,6 @@ begin
                               else h.missed_due_at end
     where h.endpoint_id = v_endpoint.id and h.id = v_call.hook_id;
 end $$;
-
-comment on function switchboard.finish_hook_call is
-'For the server: records the outcome of a call from take_hook_calls. p_error: null if it succeeded. A call has 3 tries.
-A hook that has failed for a day is switched off and tried once an hour. Its first success switches it on again.';
 
 
 create or replace function switchboard_private.add_hook_calls(
@@ -145,7 +138,7 @@ begin
         update notify_hooks h set missed_due_at = null where h.endpoint_id = v_hook.endpoint_id and h.id = v_hook.id;
         insert into outbox (endpoint_id, id, hook_id, todo_id, queue, reason, due_at)
         select e.id, new_id(p_now), v_hook.id, t.id, q, 'missed', p_now
-        from endpoints e, unnest(e.queues) q, oldest_trusted_todo(e, q) t
+        from endpoints e, unnest(e.queues) q, ready_todos(e, q, 1) t
         where e.id = v_hook.endpoint_id and (v_hook.queues is null or q = any (v_hook.queues))
           and 'todo.ready' = any (v_hook.types);
         update outbox o set outcome = null, tries = 0, due_at = p_now  -- questions are sent again while they are open
@@ -200,7 +193,8 @@ begin
         return null;
     elsif p_call.reason = 'test' then
         null;  -- always sent
-    elsif (case p_call.reason when 'question' then has_open_question(v_todo) and v_todo.claims = p_call.question_number
+    elsif (case p_call.reason
+                when 'question' then v_todo.blocked_on = 'answer' and v_todo.claims = p_call.question_number
                 else v_todo.status = 'pending' and v_todo.queue = p_call.queue
                      and has_room(p_endpoint, p_call.queue) end) is not true then
         perform end_hook_call(p_call, 'skipped');

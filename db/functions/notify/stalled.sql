@@ -1,11 +1,11 @@
 -- Nudges for stalled queues (SPEC-0038).
 --
 -- A nudge calls a queue's notify hooks once, for its oldest ready todo. It does not change the todo or ring the
--- doorbell. The first nudge comes when that todo has waited for five minutes. After a claim, two minutes are enough.
+-- doorbell. The first nudge comes when that todo has waited for five minutes.
 
 create or replace function switchboard.sweep_stalled() returns integer
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set search_path = switchboard_private, pg_temp set jit = off
 as $$
 declare
     v_now    timestamptz := switchboard_private.now();
@@ -17,23 +17,25 @@ begin
         return 0;
     end if;
 
-    delete from queue_stall_nudges n using endpoints e where e.id = n.endpoint_id and count_pending(e, n.queue, 1) = 0;
+    update queue_notifications set nudges = 0, last_nudged_at = null where ctid = any (array(
+        select n.ctid from queue_notifications n
+        where n.nudges > 0 and count_todos(n.endpoint_id, n.queue, 'pending', 1) = 0 for update skip locked));
 
     for v_queue in
-        with stalled as (
-            select s.*, n.last_nudged_at, c.claimed_at > n.last_nudged_at as progressed, coalesce(n.nudges, 0) as nudges
-            from queues_to_nudge(v_now) s
-            left join queue_stall_nudges n using (endpoint_id, queue)
-            left join last_claims() c using (endpoint_id, queue))
-        select s.endpoint_id, s.queue, s.todo_id, case when s.progressed then 1 else s.nudges + 1 end as number
-        from stalled s
-        where s.progressed or coalesce(s.last_nudged_at, s.waiting_since) + v_delays[s.nudges + 1] <= v_now
-        order by number, s.last_nudged_at nulls first, s.waiting_since
-        limit 4
+        select s.*, case when s.last_claimed_at > s.last_nudged_at then 1 else s.nudges + 1 end as number
+        from stalled_queues(array(select e.id from endpoints e where e.has_notify_hooks)) s
+        where s.may_nudge
+          and (s.last_claimed_at > s.last_nudged_at
+               or coalesce(s.last_nudged_at, s.ready_since) + v_delays[s.nudges + 1] <= v_now)
+          and exists (select from notify_hooks h
+                      where h.endpoint_id = s.endpoint_id and 'todo.ready' = any (h.types) and h.disabled_until is null
+                        and (h.queues is null or s.queue = any (h.queues)))
+        order by number, s.last_nudged_at nulls first, s.ready_since
     loop
-        insert into queue_stall_nudges (endpoint_id, queue, nudges, last_nudged_at)
-        values (v_queue.endpoint_id, v_queue.queue, v_queue.number, v_now)
-        on conflict (endpoint_id, queue) do update set nudges = excluded.nudges, last_nudged_at = v_now;
+        exit when v_nudged = 4;
+        continue when not try_lock_notifications(v_queue.endpoint_id, v_queue.queue);
+        update queue_notifications n set nudges = v_queue.number, last_nudged_at = v_now
+        where n.endpoint_id = v_queue.endpoint_id and n.queue = v_queue.queue;
         perform add_hook_calls(v_queue.endpoint_id, v_queue.queue, array[v_queue.todo_id], 'stalled');
         perform record_activity(v_queue.endpoint_id, v_queue.queue, 'nudged');
         v_nudged := v_nudged + 1;
@@ -43,44 +45,36 @@ end $$;
 
 comment on function switchboard.sweep_stalled is
 'Maintenance: calls the notify hooks of up to 4 queues whose todos are not being claimed, and returns how many.
-A queue is nudged after 5 minutes, then after 20 minutes, 1 hour, 6 hours and 6 hours. After a claim, it is nudged
-again at once and the count restarts. SPEC-0038.';
+A queue is nudged after 5 minutes, then after 20 minutes, 1 hour, 6 hours and 6 hours. After a claim, the count
+restarts, and the next nudge comes as soon as the oldest todo has waited for two minutes. SPEC-0038.';
 
 
--- The stalled queues that have an enabled notify hook, each with its oldest ready todo.
-create or replace function switchboard_private.queues_to_nudge(p_now timestamptz)
-returns table (endpoint_id uuid, queue text, todo_id uuid, waiting_since timestamptz)
+-- A queue is stalled if its oldest ready todo has been ready for two minutes. Time without room does not count.
+-- People are told only if it is also unattended: nothing was claimed in those two minutes.
+create or replace function switchboard_private.stalled_queues(p_endpoint_ids uuid[])
+returns table (endpoint_id uuid, endpoint text, queue text, todo_id uuid, ready_since timestamptz, nudges integer,
+               last_nudged_at timestamptz, last_claimed_at timestamptz, is_unattended boolean, may_nudge boolean)
 language plpgsql
 as $$
 declare
-    v_recent uuid := new_id(p_now - interval '5 minutes');
+    v_since timestamptz := switchboard_private.now() - interval '2 minutes';
 begin
     return query
-    select e.id, q, t.id, t.waiting_since
-    from endpoints e, unnest(e.queues) q, oldest_trusted_todo(e, q) t
-    where e.has_notify_hooks and e.active_until > p_now and t.waiting_since < p_now - interval '2 minutes'
-      and exists (select from notify_hooks h
-                  where h.endpoint_id = e.id and 'todo.ready' = any (h.types) and h.disabled_until is null
-                    and (h.queues is null or q = any (h.queues)))
-      and has_room(e, q)
-      -- A queue that reopens gets one call, not a nudge as well.
-      and not exists (select from deferred_queues d where d.endpoint_id = e.id and d.queue = q)
-      and not exists (select from outbox o
-                      where o.endpoint_id = e.id and o.id > v_recent and o.todo_id = t.id and o.reason = 'reopened');
+    with uncounted as materialized (
+        select a.endpoint_id, a.queue, max(a.claimed_at) as claimed_at from activity a
+        where a.endpoint_id = any (p_endpoint_ids) group by 1, 2)
+    select e.id, e.slug, n.queue, t.id, greatest(t.pending_since, n.reopened_at), n.nudges, n.last_nudged_at,
+           claimed, (claimed > v_since) is not true, t.may_nudge
+    from endpoints e join queue_notifications n on n.endpoint_id = e.id, lateral (
+        select r.id, r.pending_since, true as may_nudge from ready_todos(e, n.queue, 1) r
+        union all  -- todos from open webhooks cause no nudge, but people are told
+        select o.id, o.pending_since, false from (select * from oldest_todos(e.id, n.queue, 'pending') limit 1) o
+        where o.trust_mode = 'open' and has_room(e, n.queue)
+        limit 1) t,
+    greatest(  -- a claim is in one of three places (see maintenance/statistics.sql)
+        (select max(c.claimed_at) from (select * from claimed_todos(e.id, n.queue) limit 1000) c),
+        (select u.claimed_at from uncounted u where u.endpoint_id = e.id and u.queue = n.queue),
+        (select c.last_at from queue_totals c
+         where c.endpoint_id = e.id and c.queue = n.queue and c.counter = 'claimed')) claimed
+    where e.id = any (p_endpoint_ids) and not n.deferred and greatest(t.pending_since, n.reopened_at) < v_since;
 end $$;
-
-
--- When each nudged queue was last claimed from. A claim is in one of three places (see maintenance/statistics.sql).
-create or replace function switchboard_private.last_claims()
-returns table (endpoint_id uuid, queue text, claimed_at timestamptz)
-language sql stable
-as $$
-    select endpoint_id, queue, max(claimed_at)
-    from (select n.endpoint_id, c.queue, c.claimed_at
-          from (select distinct endpoint_id from queue_stall_nudges) n, claimed_todos(n.endpoint_id) c
-          union all
-          select endpoint_id, queue, claimed_at from activity where waited_from is not null
-          union all
-          select endpoint_id, queue, last_at from queue_totals where counter = 'claimed') claims
-    group by endpoint_id, queue
-$$;

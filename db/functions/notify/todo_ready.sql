@@ -1,107 +1,123 @@
 -- Telling workers that todos are ready: NOTIFY todo_ready, and a row in the outbox for each notify hook.
 --
--- A queue that is paused or over its budget notifies nobody. It gets a row in deferred_queues instead, and one
--- notification when it has room again (SPEC-0030).
+-- A queue without room notifies nobody. It is marked as deferred instead, and sends one notification when it has room
+-- again (SPEC-0030).
 
--- Call this after todos have become pending. It does nothing if p_ids is null.
+-- How many todos of a queue may be claimed now. Null means no limit.
+create or replace function switchboard_private.claims_allowed(p_endpoint endpoints, p_queue text) returns integer
+language sql
+as $$
+    select case when p_queue <> all (p_endpoint.queues) or p_endpoint.active_until <= switchboard_private.now() then 0
+                when p_endpoint.has_budgets then (read_budget(p_endpoint.id, p_queue, true)).claims_allowed end
+$$;
+
+
+create or replace function switchboard_private.has_room(p_endpoint endpoints, p_queue text) returns boolean
+language sql
+as $$ select claims_allowed(p_endpoint, p_queue) is distinct from 0 $$;
+
+
+-- The oldest ready todos of a queue. Rings, nudges, missed calls and reopening all ask this function.
+-- It leaves out todos from open webhooks, because anybody can send those. p_assignees: null for all.
+create or replace function switchboard_private.ready_todos(
+    p_endpoint endpoints, p_queue text, p_limit integer, p_assignees text[] default null)
+returns table (id uuid, claims integer, pending_since timestamptz)
+language plpgsql rows 1
+set plan_cache_mode = force_generic_plan
+as $$
+begin
+    p_limit := least(p_limit, claims_allowed(p_endpoint, p_queue));
+    return query
+    select first.id, first.claims, first.pending_since
+    from unnest(array[''] || coalesce(p_assignees, p_endpoint.assignees)) a,
+    lateral (select * from trusted_todos(p_endpoint.id, p_queue, a) limit p_limit) first
+    order by first.created_at limit p_limit;
+end $$;
+
+
+-- p_ids: the todos that have become pending. If it is null, this only checks whether the queue has reopened.
 create or replace function switchboard_private.notify_ready(
     p_endpoint endpoints, p_queue text, p_ids uuid[], p_reason text)
 returns void
-language plpgsql strict
+language plpgsql
 as $$
 begin
-    if p_queue <> all (p_endpoint.queues) then  -- in quarantine, or no longer granted
-        return;
-    elsif p_queue = any (p_endpoint.limited_queues) then
-        if not has_room(p_endpoint, p_queue) then
-            insert into deferred_queues (endpoint_id, queue) values (p_endpoint.id, p_queue);
+    if not has_room(p_endpoint, p_queue) then
+        if p_ids is null or p_queue = 'quarantine' or defer_queue(p_endpoint.id, p_queue) then
             return;
-        elsif notify_if_reopened(p_endpoint, p_queue) then
-            return;  -- its notification covers these todos, too
         end if;
+    elsif (p_endpoint.has_budgets and reopen_queue(p_endpoint, p_queue)) or p_ids is null then
+        return;  -- the notification of a reopened queue covers these todos
     end if;
 
-    perform pg_notify('todo_ready', concat(p_endpoint.id, ':', p_queue));
+    perform send_todo_ready(p_endpoint, p_queue);
     if p_endpoint.has_notify_hooks then
         perform add_hook_calls(p_endpoint.id, p_queue, p_ids, p_reason);
     end if;
 end $$;
 
 
--- Call this after attempts have ended, because that lowers the number in flight.
-create or replace function switchboard_private.notify_reopened_queues(p_endpoint endpoints) returns void
+create or replace function switchboard_private.send_todo_ready(p_endpoint endpoints, p_queue text) returns void
+language sql
+as $$ select case when p_endpoint.notify then pg_notify('todo_ready', concat(p_endpoint.id, ':', p_queue)) end $$;
+
+
+-- Marks a queue as deferred. The lock keeps the mark until this transaction's todos are visible to others.
+-- Returns false if another transaction is changing the mark.
+create or replace function switchboard_private.defer_queue(p_endpoint_id uuid, p_queue text) returns boolean
 language plpgsql
 as $$
 begin
-    if cardinality(p_endpoint.limited_queues) > 0 then
-        perform notify_if_reopened(p_endpoint, q) from unnest(p_endpoint.limited_queues) q;
+    perform from queue_notifications n where n.endpoint_id = p_endpoint_id and n.queue = p_queue and n.deferred
+    for share skip locked;
+    if not found and try_lock_notifications(p_endpoint_id, p_queue) then
+        update queue_notifications n set deferred = true where n.endpoint_id = p_endpoint_id and n.queue = p_queue;
     end if;
+    return found;
 end $$;
 
 
--- Sends one notification if the queue was deferred, has room now and has pending todos. Returns whether it did.
-create or replace function switchboard_private.notify_if_reopened(p_endpoint endpoints, p_queue text) returns boolean
+create or replace function switchboard_private.try_lock_notifications(p_endpoint_id uuid, p_queue text) returns boolean
 language plpgsql
 as $$
 begin
-    perform from deferred_queues d where d.endpoint_id = p_endpoint.id and d.queue = p_queue limit 1;
+    perform from queue_notifications n where n.endpoint_id = p_endpoint_id and n.queue = p_queue for update skip locked;
+    return found;
+end $$;
+
+
+-- If a deferred queue has room again, removes the mark and notifies once. Returns whether it had todos to notify for.
+create or replace function switchboard_private.reopen_queue(p_endpoint endpoints, p_queue text) returns boolean
+language plpgsql
+as $$
+begin
+    perform from queue_notifications n where n.endpoint_id = p_endpoint.id and n.queue = p_queue and n.deferred;
     if not found or not has_room(p_endpoint, p_queue) then
         return false;
-    end if;
-
-    delete from deferred_queues where ctid = any (array(
-        select d.ctid from deferred_queues d where d.endpoint_id = p_endpoint.id and d.queue = p_queue
-        for update skip locked));
-    if not found or count_pending(p_endpoint, p_queue, 1) = 0 then
+    elsif not try_lock_notifications(p_endpoint.id, p_queue) then
+        perform send_todo_ready(p_endpoint, p_queue);  -- the mark stays, so maintenance will call the hooks
         return false;
     end if;
 
-    perform pg_notify('todo_ready', concat(p_endpoint.id, ':', p_queue));
-    if p_endpoint.has_notify_hooks then
-        perform add_hook_calls(p_endpoint.id, p_queue, array[t.id], 'reopened')
-        from oldest_trusted_todo(p_endpoint, p_queue) t;
+    update queue_notifications n set deferred = false, reopened_at = switchboard_private.now()
+    where n.endpoint_id = p_endpoint.id and n.queue = p_queue and n.deferred;
+    if not found or count_todos(p_endpoint.id, p_queue, 'pending', 1) = 0 then
+        return false;
     end if;
+    perform send_todo_ready(p_endpoint, p_queue);
+    perform add_hook_calls(p_endpoint.id, p_queue, array[t.id], 'reopened')
+    from ready_todos(p_endpoint, p_queue, 1) t where p_endpoint.has_notify_hooks;
     return true;
 end $$;
 
 
--- For maintenance: reopens the queues whose window or pause has ended, and returns how many.
-create or replace function switchboard_private.reopen_deferred_queues(p_endpoint endpoints) returns integer
+-- For maintenance and changes of settings: brings the marks up to date. Returns how many queues it notified for.
+create or replace function switchboard_private.reopen_queues(p_endpoint endpoints) returns integer
 language plpgsql
 as $$
-declare
-    v_queue    text;
-    v_reopened integer := 0;
 begin
-    for v_queue in
-        select distinct d.queue from deferred_queues d
-        where d.endpoint_id = p_endpoint.id and d.queue = any (p_endpoint.queues)
-    loop
-        if notify_if_reopened(p_endpoint, v_queue) then
-            v_reopened := v_reopened + 1;
-        else
-            -- Keep two rows: an unlocked one, so that others can reopen the queue meanwhile, and a locked one, in case
-            -- the first is just being deleted.
-            delete from deferred_queues where ctid = any (array(
-                select d.ctid from deferred_queues d
-                where d.endpoint_id = p_endpoint.id and d.queue = v_queue
-                  and d.ctid <> (select k.ctid from deferred_queues k
-                                 where k.endpoint_id = p_endpoint.id and k.queue = v_queue limit 1)
-                offset 1 limit 100000 for update skip locked));
-        end if;
-    end loop;
-    perform delete_ended_pauses(p_endpoint.id);
-    return v_reopened;
+    perform case when not has_room(p_endpoint, n.queue) then defer_queue(p_endpoint.id, n.queue) end
+    from queue_notifications n where n.endpoint_id = p_endpoint.id and not n.deferred;
+    return (select count(*) filter (where reopen_queue(p_endpoint, n.queue))
+            from queue_notifications n where n.endpoint_id = p_endpoint.id and n.deferred);
 end $$;
-
-
--- Todos from open webhooks are not trusted: anybody can send them, so they cause no hook call or doorbell.
-create or replace function switchboard_private.oldest_trusted_todo(p_endpoint endpoints, p_queue text)
-returns table (id uuid, waiting_since timestamptz)
-language sql stable
-as $$
-    select first.id, first.waiting_since
-    from unnest(array[''] || p_endpoint.assignees) a,
-    lateral (select * from pending_todos(p_endpoint.id, p_queue, a) t where t.trust_mode <> 'open' limit 1) first
-    order by first.waiting_since limit 1
-$$;

@@ -5,13 +5,19 @@ create or replace function switchboard_private.op_change_todos(p_request request
 language plpgsql
 as $$
 declare
-    v_statuses todo_status[] := changeable_statuses(p_request);
+    v_statuses todo_status[] := array(  -- those that pass the filters and allow the action
+        select s from unnest(requested_statuses(p_request)) s where case p_request.arguments->>'action'
+            when 'retry'   then s in ('retrying', 'dead_letter', 'canceled')
+            when 'release' then s = 'claimed'
+            when 'discard' then s not in ('claimed', 'done', 'canceled')
+            when 'move'    then s not in ('claimed', 'done') end);
     v_ids      uuid[]        := selected_todos(p_request, v_statuses);
     v_deadline timestamptz   := switchboard_private.now() + interval '2 seconds';
     v_tried    integer       := 0;
     v_changed  integer       := 0;
 begin
-    if p_request.arguments->>'action' = 'move' and not p_request.arguments ? 'to_queue' then
+    if checked_choice('action', p_request.arguments->>'action', '{retry,release,discard,move}') = 'move'
+       and not p_request.arguments ? 'to_queue' then
         perform raise_invalid('to_queue', 'is required; choose the queue to move the todos to');
     end if;
     while v_tried < cardinality(v_ids) loop
@@ -23,18 +29,6 @@ begin
         'changed', v_changed, 'skipped', v_tried - v_changed, 'remaining', cardinality(v_ids) - v_tried,
         'next_before', case when v_tried < cardinality(v_ids) then v_ids[v_tried] end));
 end $$;
-
-
--- The statuses that pass the filters and allow the action.
-create or replace function switchboard_private.changeable_statuses(p_request request) returns todo_status[]
-language sql stable
-as $$
-    select array(select s from unnest(requested_statuses(p_request)) s where case p_request.arguments->>'action'
-        when 'retry'   then s in ('retrying', 'dead_letter')
-        when 'release' then s = 'claimed'
-        when 'discard' then s not in ('claimed', 'done')
-        when 'move'    then s not in ('claimed', 'done') end)
-$$;
 
 
 -- Newest first: of several dead letters with the same idempotency key, the newest is retried.

@@ -1,7 +1,7 @@
 -- Claiming (SPEC-0003, "Atomic Claim").
 --
--- A claim has two steps: choose and lock pending todos (choose.sql), then start an attempt on each.
--- Locked rows are passed around by ctid, which cannot change while they are locked and leaves the planner no choice.
+-- Only pending todos are claimed: expired leases, retries and scheduled todos are requeued first. Todos are locked with
+-- SKIP LOCKED, so workers do not wait for each other. Locked rows are addressed by ctid, which saves a lookup.
 
 create or replace function switchboard.claim_next(
     p_endpoint          text,
@@ -11,31 +11,43 @@ create or replace function switchboard.claim_next(
     p_limit             integer default 1)
 returns setof switchboard.todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
-set plan_cache_mode = force_generic_plan
+set search_path = switchboard_private, pg_temp set plan_cache_mode = force_generic_plan
+set enable_seqscan = off set enable_sort = off set jit = off
 as $$
 declare
-    v_endpoint endpoints := find_endpoint(p_endpoint, 'claim_next', p_owner);
-    v_lease    interval  := checked_lease(v_endpoint, p_owner, p_lease_ttl_seconds);
+    v_endpoint endpoints   := find_endpoint(p_endpoint, 'claim_next', p_owner);
+    v_lease    interval    := checked_lease(v_endpoint, p_owner, p_lease_ttl_seconds);
+    v_queues   text[]      := coalesce(nullif(p_queues, '{}'), v_endpoint.queues);
+    v_hints    scan_hints  := newest_hints(v_endpoint.id);
     v_rows     tid[];
     v_now      timestamptz;
 begin
     if p_limit < 1 then
         perform raise_invalid('limit', 'must be at least 1');
+    elsif current_setting('transaction_isolation') <> 'read committed' then
+        perform check_read_committed();
+    elsif (v_endpoint.active_until > switchboard_private.now()) is not true then
+        return;
+    elsif not v_queues <@ v_endpoint.queues then
+        perform check_queue(v_endpoint, q) from unnest(v_queues) q;
     end if;
-    v_rows := lock_next(v_endpoint, p_owner, p_queues, least(coalesce(p_limit, 1), 1000));
-    v_now  := switchboard_private.now();  -- after any wait for a budget
-    if cardinality(v_rows) = 1 then
-        return next start_attempt(v_rows[1], p_owner, v_now, v_lease);
-    elsif cardinality(v_rows) > 1 then
-        -- The same as start_attempt, for many rows in one statement.
-        return query
-        update todos t
-        set status = 'claimed', owner = p_owner, claimed_at = v_now, due_at = v_now + v_lease,
-            lease_token = new_lease_token(t.claims), attempt = t.attempt + 1, claims = t.claims + 1
-        from unnest(v_rows) r
-        where t.ctid = r
-        returning (as_todo(t, t.lease_token)).*;
+
+    v_rows := lock_next(v_endpoint, v_queues, p_owner, p_limit, v_hints, p_last_try => false);
+    if v_rows is null then
+        v_hints := earlier_hints(v_endpoint.id, v_hints.set_at);
+        v_rows  := lock_next(v_endpoint, v_queues, p_owner, p_limit, v_hints, p_last_try => true);
+    end if;
+
+    v_now := switchboard_private.now();  -- after any wait for a budget
+    return query
+    update todos t
+    set status = 'claimed', queued_at = null, owner = p_owner, claimed_at = v_now, due_at = v_now + v_lease,
+        lease_token = new_lease_token(t.claims), attempt = t.attempt + 1, claims = t.claims + 1
+    from (select unnest(v_rows)) locked (row_id) where t.ctid = locked.row_id
+    returning (as_todo(t, t.lease_token)).*;
+
+    if found and random() * 512 < 7 + cardinality(v_rows) then  -- once in 64 single claims, or in five batches of 100
+        perform advance_hints(v_endpoint, v_hints);
     end if;
 end $$;
 
@@ -51,39 +63,38 @@ create or replace function switchboard.claim(
     p_endpoint text, p_id uuid, p_owner text, p_lease_ttl_seconds integer default null)
 returns switchboard.todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
-set plan_cache_mode = force_generic_plan
+set search_path = switchboard_private, pg_temp set enable_seqscan = off
 as $$
 declare
     v_endpoint endpoints        := find_endpoint(p_endpoint, 'claim', p_owner);
     v_lease    interval         := checked_lease(v_endpoint, p_owner, p_lease_ttl_seconds);
     v_todo     switchboard.todo := read_todo(v_endpoint.id, v_endpoint.queues, p_id);
-    v_now      timestamptz      := switchboard_private.now();
-    v_row      tid;
+    v_row      todos;
+    v_now      timestamptz;
 begin
     perform check_active(v_endpoint), check_read_committed();
     if v_todo.assignee <> split_part(p_owner, '/', 1) then
         perform raise_error('conflict', 'the todo is assigned to somebody else; claim another one');
     end if;
 
-    -- IS TRUE keeps the planner on the primary key and off the partial indexes.
-    perform move_due_rows(v_endpoint, array(
-        select t.ctid from todos t
-        where t.endpoint_id = v_endpoint.id and t.id = p_id and (t.due_at <= v_now and t.status <> 'blocked') is true
-        for no key update skip locked));
-    select t.ctid into v_row from todos t
-    where t.endpoint_id = v_endpoint.id and t.id = p_id and (t.status = 'pending') is true
-    for no key update skip locked;
-    if not found then
+    select * into v_row from todos t where t.id = p_id and t.blocked_on is null for no key update skip locked;
+    if v_row.due_at <= switchboard_private.now() then
+        perform requeue_todos(v_endpoint, array[p_id]);
+        select * into v_row from todos t where t.id = p_id;
+    end if;
+    if v_row.status is distinct from 'pending' then
         perform raise_error('conflict', 'the todo cannot be claimed now; claim another one',
                             jsonb_build_object('state', v_todo.state));
     end if;
+    perform admit_one(v_endpoint, v_row.queue);
 
-    if v_todo.queue = any (v_endpoint.limited_queues) then
-        perform release_due(v_endpoint, '{claimed}', 1, v_todo.queue);  -- an expired lease counts as in flight
-        perform admit_one(v_endpoint.id, v_todo.queue);
-    end if;
-    return start_attempt(v_row, p_owner, switchboard_private.now(), v_lease);
+    v_now := switchboard_private.now();
+    update todos t
+    set status = 'claimed', queued_at = null, owner = p_owner, claimed_at = v_now, due_at = v_now + v_lease,
+        lease_token = new_lease_token(t.claims), attempt = t.attempt + 1, claims = t.claims + 1
+    where t.id = p_id
+    returning (as_todo(t, t.lease_token)).* into v_todo;
+    return v_todo;
 end $$;
 
 comment on function switchboard.claim is
@@ -92,20 +103,127 @@ Errors: invalid_argument, not_found, conflict (not pending, or assigned to someb
 budget; DETAIL has the reason and next_eligible_at), unavailable (the budget is locked). SPEC-0003, SPEC-0030.';
 
 
-create or replace function switchboard_private.start_attempt(
-    p_row tid, p_owner text, p_now timestamptz, p_lease interval)
-returns switchboard.todo
+-- Locks up to p_limit pending todos and charges their budgets, starting with the queue that has the oldest. Returns
+-- null if there are none. The last try of a claim always looks for due todos, and waits for every locked budget.
+create or replace function switchboard_private.lock_next(
+    p_endpoint endpoints, p_queues text[], p_owner text, p_limit integer, p_hints scan_hints, p_last_try boolean)
+returns tid[]
 language plpgsql
 as $$
 declare
-    v_todo switchboard.todo;
+    v_wanted    integer := least(coalesce(p_limit, 1), 1000);
+    v_check_due boolean := p_last_try or may_have_due_todos(p_hints);
+    v_assignee  text    := case when split_part(p_owner, '/', 1) = any (p_endpoint.assignees)
+                                then assignee_with_todos(p_endpoint.id, p_owner, v_check_due) end;
+    v_queue     text;
+    v_allowed   integer;
+    v_rows      tid[];
+    v_locked    tid[];
+    v_deadline  timestamptz;
+    v_budget    switchboard.admission;
 begin
-    update todos t
-    set status = 'claimed', owner = p_owner, claimed_at = p_now, due_at = p_now + p_lease,
-        lease_token = new_lease_token(t.claims), attempt = t.attempt + 1, claims = t.claims + 1
-    where t.ctid = p_row
-    returning (as_todo(t, t.lease_token)).* into v_todo;
-    return v_todo;
+    -- This also leaves out empty queues, so that polling them locks no budget.
+    if cardinality(p_queues) > 1 or p_endpoint.has_budgets then
+        p_queues := array(
+            select name from (
+                select name, least(
+                    (select t.created_at from todos t
+                     where is_queued(t, p_endpoint.id, name, pending_from(p_hints, name)) order by t.queued_at limit 1),
+                    case when v_check_due or v_assignee is not null
+                         then oldest_due_or_assigned(p_endpoint.id, name, v_assignee, p_hints.due_from) end) as oldest
+                from unnest(p_endpoint.queues) name where name = any (p_queues) offset 0) queues
+            where oldest is not null order by oldest);
+    end if;
+
+    foreach v_queue in array p_queues loop
+        if v_check_due then  -- only in this queue, so that an open transaction holds no locks in the others
+            perform requeue_for_claim(p_endpoint, v_queue, v_assignee, v_wanted, p_hints.due_from, p_last_try);
+        end if;
+
+        v_allowed := v_wanted;
+        if p_endpoint.has_budgets then
+            if p_last_try or (v_queue = p_queues[cardinality(p_queues)] and v_locked is null) then
+                v_deadline := coalesce(v_deadline, budget_lock_deadline());
+            end if;
+            v_budget  := lock_budget(p_endpoint, v_queue, v_deadline);
+            v_allowed := least(v_wanted, v_budget.claims_allowed);
+            if v_allowed = 0 and p_last_try then
+                perform record_activity(p_endpoint.id, v_queue, 'refused:' || v_budget.status);
+            end if;
+            continue when v_allowed = 0;
+        end if;
+
+        if v_assignee is null then
+            v_rows := array(
+                select t.ctid from todos t
+                where is_queued(t, p_endpoint.id, v_queue, pending_from(p_hints, v_queue))
+                  and t.endpoint_id = p_endpoint.id and t.queue = v_queue
+                order by t.queued_at limit v_allowed for no key update skip locked);
+        else
+            v_rows := lock_with_assigned(p_endpoint.id, v_queue, v_assignee, p_hints, v_allowed);
+        end if;
+        continue when v_rows = '{}';
+
+        if p_endpoint.has_budgets then
+            perform charge_budget(p_endpoint.id, v_budget, cardinality(v_rows));
+        end if;
+        v_locked := v_locked || v_rows;
+        v_wanted := v_wanted - cardinality(v_rows);
+        exit when v_wanted = 0;
+    end loop;
+    return v_locked;
+end $$;
+
+
+-- The assignee that an owner claims for, or null if nothing can be assigned to it now.
+create or replace function switchboard_private.assignee_with_todos(
+    p_endpoint_id uuid, p_owner text, p_may_be_due boolean)
+returns text
+language plpgsql stable
+as $$
+declare
+    v_assignee text := split_part(p_owner, '/', 1);
+begin
+    perform from todos t
+    where t.endpoint_id = p_endpoint_id and t.assignee = v_assignee and t.status = 'pending' and t.trust_mode <> 'open'
+    order by t.queue, t.created_at limit 1;
+    return case when found or p_may_be_due then v_assignee end;
+end $$;
+
+
+-- When the oldest todo of a queue was created that is due, or that is pending and assigned to p_assignee.
+create or replace function switchboard_private.oldest_due_or_assigned(
+    p_endpoint_id uuid, p_queue text, p_assignee text, p_due_from timestamptz)
+returns timestamptz
+language plpgsql stable
+as $$
+declare
+    v_now timestamptz := switchboard_private.now();
+begin
+    return least((select min(t.created_at) from first_due_todos(p_endpoint_id, p_queue, p_due_from, v_now) t),
+                 (select t.created_at from trusted_todos(p_endpoint_id, p_queue, p_assignee) t limit 1));
+end $$;
+
+
+-- Merges the worker's assigned todos with the unassigned ones, and locks only those that it returns.
+create or replace function switchboard_private.lock_with_assigned(
+    p_endpoint_id uuid, p_queue text, p_assignee text, p_hints scan_hints, p_limit integer)
+returns tid[]
+language plpgsql
+as $$
+begin
+    return array(
+        select locked.ctid
+        from (select p.row_id, p.created_at as queued_at from trusted_todos(p_endpoint_id, p_queue, p_assignee) p
+              union all
+              (select t.ctid, t.queued_at from todos t
+               where is_queued(t, p_endpoint_id, p_queue, pending_from(p_hints, p_queue)) order by t.queued_at)
+              order by queued_at limit p_limit + 5000) candidate,  -- with room for rows that others have locked
+        lateral (select t.ctid from todos t
+                 where t.ctid = candidate.row_id
+                   and (t.endpoint_id = p_endpoint_id and t.queue = p_queue and t.status = 'pending') is true
+                 for no key update skip locked) locked
+        limit p_limit);
 end $$;
 
 

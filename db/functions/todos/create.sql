@@ -1,5 +1,5 @@
 -- Creating todos (SPEC-0003, "Idempotent Enqueue and Dedup").
--- A todo is live until it is done or a dead letter. An endpoint has at most one live todo per idempotency key.
+-- A todo is live until it is done, canceled or a dead letter. Live todos of an endpoint have unique idempotency keys.
 
 create or replace function switchboard.create_todo(
     p_endpoint        text,
@@ -15,59 +15,75 @@ create or replace function switchboard.create_todo(
     p_after           uuid[] default null)
 returns switchboard.created_todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set search_path = switchboard_private, pg_temp set enable_seqscan = off
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'create_todo');
+    v_todo     switchboard.created_todo;
 begin
-    return add_todo(v_endpoint, new_todo(v_endpoint, switchboard_private.now(), 'sql', p_queue, p_title, p_payload,
-        p_idempotency_key, p_kind, p_source, p_assignee, p_max_attempts, p_available_at, p_after));
+    v_todo := add_todo(v_endpoint, new_todo(v_endpoint, switchboard_private.now(), 'sql', p_queue, p_title, p_payload,
+        p_idempotency_key, p_kind, p_source, p_assignee, p_max_attempts, p_available_at), p_after);
+    if not v_todo.created then
+        select *, false into v_todo from hide_unless_readable(v_endpoint, read_todo(v_endpoint.id, null, v_todo.id));
+    end if;
+    return v_todo;
 end $$;
 
 comment on function switchboard.create_todo is
-'Creates a todo and returns it. If a live todo has the same idempotency key, returns that one with created = false.
+'Creates a todo and returns it. If a live todo has the same idempotency key, returns that one with created = false;
+its text is left out if you may neither claim nor read todos.
 p_title: cut to 500 characters. p_payload: any JSON but null, up to 256 KiB and 64 levels.
 p_idempotency_key: up to 512 bytes. p_kind, p_source: labels of up to 128 characters. p_max_attempts: 1 to 100.
 p_assignee: the only one who may claim it; the endpoint''s slug, a login bound to it, or its owner''s name.
 p_available_at: it cannot be claimed before this time.
 p_after: up to 1,000 todos of the same person that must be done first. Until then, it is blocked.
-Errors: invalid_argument, too_large, limit_exceeded (1,000 todos already wait for one of p_after),
+Errors: invalid_argument, too_large, limit_exceeded (1,000 todos already name one of p_after),
 forbidden (queue), not_found, conflict (endpoint revoked or expired). SPEC-0003.';
 
 
 create or replace function switchboard.create_todos(p_endpoint text, p_todos jsonb)
 returns table (id uuid, created boolean)
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set search_path = switchboard_private, pg_temp set enable_seqscan = off
 as $$
 declare
-    v_endpoint endpoints := find_endpoint(p_endpoint, 'create_todo');
-    v_todos    todos[]   := parse_todos(v_endpoint, p_todos);
-    v_ids      uuid[]    := array(select t.id from unnest(v_todos) t);
+    v_endpoint endpoints   := find_endpoint(p_endpoint, 'create_todo');
+    v_now      timestamptz := switchboard_private.now();
+    v_stored   switchboard.created_todo[];
     v_index    integer;
+    v_fields   jsonb;
+    v_detail   jsonb;
 begin
-    insert into todos select * from unnest(v_todos) t where t.idempotency_key is null;
-
-    -- In key order, so that two batches with the same keys cannot deadlock.
-    for v_index in
-        select t.ordinality from unnest(v_todos) with ordinality t
-        where t.idempotency_key is not null order by t.idempotency_key, t.ordinality
-    loop
-        v_ids[v_index] := (find_or_insert_todo(v_todos[v_index])).id;
-    end loop;
+    perform check_active(v_endpoint);
+    if jsonb_typeof(p_todos) is distinct from 'array' or jsonb_array_length(p_todos) > 1000 then
+        perform raise_invalid('todos', 'must be an array of at most 1,000 objects');
+    end if;
+    begin
+        -- In key order, so that two batches with the same keys cannot deadlock. Their times keep the caller's order.
+        for v_fields, v_index in
+            select * from jsonb_array_elements(p_todos) with ordinality e
+            order by case jsonb_typeof(e.value->'idempotency_key')  -- a number may be very long as text
+                         when 'string' then e.value->>'idempotency_key' end collate "C", e.ordinality
+        loop
+            v_stored[v_index] := find_or_insert_todo(v_endpoint,
+                parse_todo(v_endpoint, v_now + (v_index - 1) * interval '1 microsecond', 'sql', v_fields),
+                parse_after(v_fields->'after'));
+        end loop;
+    exception when sqlstate 'SB000' then  -- any of our own errors
+        get stacked diagnostics v_detail = pg_exception_detail;
+        perform raise_error(v_detail->>'code', sqlerrm, v_detail || jsonb_build_object('index', v_index - 1));
+    end;
 
     perform record_activity(v_endpoint.id, t.queue, 'created', count(*)::integer),
             notify_ready(v_endpoint, t.queue, array_agg(t.id) filter (where t.status = 'pending'), 'created')
-    from unnest(v_todos) with ordinality t
-    where t.id = v_ids[t.ordinality]
-    group by t.queue;
-    if exists (select from unnest(v_todos) t where t.after is not null) then
-        perform lock_dependencies(v_endpoint, array(select unnest(t.after) from unnest(v_todos) t));  -- all at once
-        perform add_dependencies(v_endpoint, t.id, v_ids[t.ordinality], t.after)
-        from unnest(v_todos) with ordinality t where t.after is not null;
+    from unnest(v_stored) t where t.created group by t.queue;
+    if exists (select from unnest(v_stored) t where t.created and t.status = 'blocked') then
+        perform lock_dependencies(v_endpoint, array(
+            select distinct unnest(parse_after(fields->'after')) from jsonb_array_elements(p_todos) fields));
+        perform add_dependencies(v_endpoint, t.id, parse_after(p_todos->(t.ordinality::integer - 1)->'after'))
+        from unnest(v_stored) with ordinality t where t.created and t.status = 'blocked';
     end if;
-
-    return query select v_ids[t.ordinality], t.id = v_ids[t.ordinality] from unnest(v_todos) with ordinality t;
+    return query select t.id, t.created from unnest(v_stored) t;
 end $$;
 
 comment on function switchboard.create_todos is
@@ -80,7 +96,7 @@ Errors: those of create_todo; "index" in DETAIL is the position of the invalid e
 create or replace function switchboard_private.new_todo(
     p_endpoint endpoints, p_now timestamptz, p_trust_mode text, p_queue text, p_title text, p_payload jsonb,
     p_idempotency_key text, p_kind text, p_source text, p_assignee text default null,
-    p_max_attempts integer default null, p_available_at timestamptz default null, p_after uuid[] default null)
+    p_max_attempts integer default null, p_available_at timestamptz default null)
 returns todos
 language plpgsql
 as $$
@@ -107,32 +123,17 @@ begin
         v_todo.source          := nullif(p_source, '');
     end if;
 
-    v_todo.endpoint_id     := p_endpoint.id;
-    v_todo.id              := new_id(p_now);
-    v_todo.created_at      := p_now;
-    v_todo.pending_since   := p_now;
-    v_todo.queued_at       := p_now;
-    v_todo.status          := 'pending';
-    v_todo.attempt         := 0;
-    v_todo.claims          := 0;
-    v_todo.counted_claims  := 0;
-    v_todo.releases        := 0;
-    v_todo.max_attempts    := coalesce(p_max_attempts, 5);
-    v_todo.queue           := p_queue;
-    v_todo.assignee        := coalesce(p_assignee, '');
-    v_todo.trust_mode      := p_trust_mode;
-    v_todo.title           := shorten(p_title, 500);
-    v_todo.payload         := checked_json('payload', coalesce(p_payload, '{}'));
+    v_todo.id           := new_id(p_now);
+    v_todo.created_at   := p_now;
+    v_todo.max_attempts := coalesce(p_max_attempts, 5);
+    v_todo.queue        := p_queue;
+    v_todo.assignee     := coalesce(p_assignee, '');
+    v_todo.trust_mode   := p_trust_mode;
+    v_todo.title        := shorten(p_title, 500);
+    v_todo.payload      := checked_json('payload', coalesce(p_payload, '{}'));
     if p_available_at > p_now then
         perform check_time('available_at', p_available_at);
-        v_todo.status := 'scheduled';
         v_todo.due_at := p_available_at;
-    end if;
-    if cardinality(p_after) > 0 then
-        v_todo.status     := 'blocked';
-        v_todo.due_at     := coalesce(v_todo.due_at, p_now);
-        v_todo.after      := array(select distinct unnest(p_after) order by 1);
-        v_todo.blocked_by := v_todo.after;
     end if;
     return v_todo;
 end $$;
@@ -147,96 +148,88 @@ as $$
 declare
     v_names constant text[] :=
         '{queue,title,payload,idempotency_key,kind,source,assignee,max_attempts,available_at,after}';
-    v_after uuid[];
 begin
     if jsonb_typeof(p_fields) <> 'object' or p_fields - v_names <> '{}' then
         perform raise_invalid('todos', 'must contain objects with only these keys: ' || array_to_string(v_names, ', '));
     end if;
-    -- The full validation is slow, and is not needed for a todo that has only strings and a payload.
+    -- Checking the types is slow, and is not needed for a todo that has only strings and a payload.
     if p_fields ?| '{max_attempts,available_at,after}'
        or p_fields - 'payload' @? 'strict $.* ? (@.type() != "string")' then
-        p_fields := validate_object((select o.agent_schema from operations o where o.name = 'create_todo'), p_fields);
-        v_after  := array(select parse_uuid(jsonb_array_elements_text(p_fields->'after')));
+        p_fields := checked_object('todos', p_fields, (select arguments from operations where name = 'create_todo'));
     end if;
     return new_todo(p_endpoint, p_now, p_trust_mode, p_fields->>'queue', p_fields->>'title', p_fields->'payload',
         p_fields->>'idempotency_key', p_fields->>'kind', p_fields->>'source', p_fields->>'assignee',
-        (p_fields->>'max_attempts')::integer, (p_fields->>'available_at')::timestamptz, v_after);
+        (p_fields->>'max_attempts')::integer, (p_fields->>'available_at')::timestamptz);
 end $$;
 
 
-create or replace function switchboard_private.parse_todos(p_endpoint endpoints, p_todos jsonb) returns todos[]
-language plpgsql
+create or replace function switchboard_private.parse_after(p_after jsonb) returns uuid[]
+language sql immutable strict
 as $$
-declare
-    v_now    timestamptz := switchboard_private.now();
-    v_todos  todos[]     := '{}';
-    v_fields jsonb;
-    v_detail text;
-begin
-    perform check_active(p_endpoint);
-    if jsonb_typeof(p_todos) is distinct from 'array' or jsonb_array_length(p_todos) > 1000 then
-        perform raise_invalid('todos', 'must be an array of at most 1,000 objects');
-    end if;
-    begin
-        for v_fields in select jsonb_array_elements(p_todos) loop
-            v_todos := array_append(v_todos, parse_todo(p_endpoint, v_now, 'sql', v_fields));
-            v_now   := v_now + interval '1 microsecond';  -- keeps them in order
-        end loop;
-    exception when sqlstate 'SB000' then  -- any of our own errors
-        get stacked diagnostics v_detail = pg_exception_detail;
-        perform raise_error(v_detail::jsonb->>'code', sqlerrm,
-                            v_detail::jsonb || jsonb_build_object('index', cardinality(v_todos)));
-    end;
-    return v_todos;
-end $$;
+    select array_agg(parse_uuid(id)) from jsonb_array_elements_text(p_after) id where p_after not in ('null', '""')
+$$;
 
 
 -- Stores one todo, counts it and sends its notifications.
-create or replace function switchboard_private.add_todo(p_endpoint endpoints, p_todo todos)
+create or replace function switchboard_private.add_todo(p_endpoint endpoints, p_todo todos, p_after uuid[] default null)
 returns switchboard.created_todo
 language plpgsql
 as $$
 declare
-    v_result switchboard.created_todo;
+    v_stored switchboard.created_todo := find_or_insert_todo(p_endpoint, p_todo, p_after);
 begin
-    if p_todo.idempotency_key is null then
-        insert into todos as t select * from unnest(array[p_todo]) returning (as_todo(t)).*, true into v_result;
-    else
-        v_result := find_or_insert_todo(p_todo);
+    if not v_stored.created then
+        return v_stored;
     end if;
-    if v_result.created then
-        perform record_activity(p_endpoint.id, p_todo.queue, 'created'),
-                notify_ready(p_endpoint, p_todo.queue,
-                             case when p_todo.status = 'pending' then array[p_todo.id] end, 'created');
-    elsif v_result.queue <> all (p_endpoint.queues) and p_todo.event_id is null then
-        perform raise_error('conflict', 'a todo in a queue that you cannot read has this idempotency key; use another');
+    perform record_activity(p_endpoint.id, p_todo.queue, 'created');
+    if v_stored.status = 'pending' then
+        perform notify_ready(p_endpoint, p_todo.queue, array[p_todo.id], 'created');
+    elsif v_stored.status = 'blocked' then
+        perform lock_dependencies(p_endpoint, p_after), add_dependencies(p_endpoint, p_todo.id, p_after);
+        select (as_todo(t)).*, true into v_stored from todos t where t.id = p_todo.id;
     end if;
-    if p_todo.after is not null then
-        perform add_dependencies(p_endpoint, p_todo.id, v_result.id, p_todo.after);
-        select (as_todo(t)).*, v_result.created into v_result from todos t where t.id = v_result.id;
-    end if;
-    return v_result;
+    return v_stored;
 end $$;
 
 
 -- Looks before it inserts, because ON CONFLICT would wait for any open transaction that has changed the live todo.
-create or replace function switchboard_private.find_or_insert_todo(p_todo todos) returns switchboard.created_todo
+create or replace function switchboard_private.find_or_insert_todo(p_endpoint endpoints, p_todo todos, p_after uuid[])
+returns switchboard.created_todo
 language plpgsql
 set plan_cache_mode = force_generic_plan  -- otherwise, after the table has grown, a session plans every call again
 as $$
 declare
-    v_result switchboard.created_todo;
+    v_status todo_status := case when p_after <> '{}' then 'blocked' when p_todo.due_at is not null then 'scheduled'
+                                 else 'pending'::todo_status end;
+    v_stored switchboard.created_todo;
 begin
+    if cardinality(p_after) > 1000 then
+        perform raise_invalid('after', 'must have at most 1,000 ids');
+    end if;
     loop
-        select (as_todo(t)).*, false into v_result from live_todo(p_todo.endpoint_id, p_todo.idempotency_key) t;
-        exit when found;
-
-        insert into todos as t values (p_todo.*)
+        if p_todo.idempotency_key is not null then
+            select (as_todo(t)).*, false into v_stored from live_todo(p_endpoint.id, p_todo.idempotency_key) t;
+            exit when found;
+        end if;
+        insert into todos as t (endpoint_id, id, created_at, pending_since, status, queued_at, blocked_on, due_at,
+            max_attempts, queue, assignee, trust_mode, idempotency_key, event_id, kind, source, title, payload)
+        values (p_endpoint.id, p_todo.id, p_todo.created_at, p_todo.created_at, v_status,
+            case v_status when 'pending' then p_todo.created_at end, case v_status when 'blocked' then 'todos' end,
+            p_todo.due_at, p_todo.max_attempts, p_todo.queue, p_todo.assignee, p_todo.trust_mode,
+            p_todo.idempotency_key, p_todo.event_id, p_todo.kind, p_todo.source, p_todo.title, p_todo.payload)
         on conflict (endpoint_id, idempotency_key) where idempotency_key is not null and finished_at is null do nothing
-        returning (as_todo(t)).*, true into v_result;
-        exit when found;
+        returning (as_todo(t)).*, true into v_stored;
+        if found then
+            return v_stored;
+        end if;
     end loop;
-    return v_result;
+
+    if v_stored.queue <> all (p_endpoint.queues) and p_todo.event_id is null then
+        perform raise_error('conflict', 'a todo in a queue that you cannot read has this idempotency key; use another');
+    elsif v_stored.id = any (p_after) then
+        perform raise_invalid('after', 'must not contain the todo itself; use another idempotency_key');
+    end if;
+    return v_stored;
 end $$;
 
 

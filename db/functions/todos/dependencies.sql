@@ -1,14 +1,14 @@
 -- A todo that is created with "after" is blocked until those todos are done.
 --
--- Each of them lists it in "dependents", so complete sees in its own row whether anything waits for it. The lock on
--- that row also decides a race between complete and create_todo. A todo can only name todos that already exist, so
--- there are no cycles.
+-- Each of them has the flag has_dependents, so complete sees in its own row whether to look for any. The lock on that
+-- row also decides a race between complete and create_todo. A todo can only name todos that already exist, so there
+-- are no cycles.
 --
 -- Deadlocks. Locks are acquired in the following order. Waits that follow it need no timeout.
 --
---   1. idempotency keys, by key           create_todos
---   2. todos without blocked_by, by id    complete and complete_batch, for their own todos
---   3. todos with blocked_by, by id       unblock_todos; they keep blocked_by until its caller commits
+--   1. idempotency keys, by key               create_todos
+--   2. claimed todos, by id                   complete and complete_batch
+--   3. todos with unmet dependencies, by id   unblock_dependents
 --
 -- So these waits cannot form a cycle. Other calls wait for one todo while they hold no other, or use SKIP LOCKED.
 --
@@ -19,38 +19,32 @@
 --     locks the new row version first.
 --
 -- A deadlock is still reported if another session in the cycle reaches its deadlock_timeout within those 100 ms.
--- An ordinary claim needs no timeout. It never locks a todo with blocked_by, even when it rechecks an updated row, so
--- unblock_todos never waits for it.
+-- An ordinary claim needs no timeout. It never locks a blocked todo, so unblock_dependents never waits for it.
 
--- p_stored_id differs from p_new_id if a live todo had the same idempotency key. That todo stays as it is.
-create or replace function switchboard_private.add_dependencies(
-    p_endpoint endpoints, p_new_id uuid, p_stored_id uuid, p_after uuid[])
+-- Stores the dependencies of a new todo. Call lock_dependencies first.
+create or replace function switchboard_private.add_dependencies(p_endpoint endpoints, p_id uuid, p_after uuid[])
 returns void
 language plpgsql
 as $$
 declare
-    v_rows tid[];
-    v_done uuid[];
+    v_added record;
 begin
-    if cardinality(p_after) > 1000 then
-        perform raise_invalid('after', 'must have at most 1,000 ids');
-    elsif p_stored_id = any (p_after) then
-        perform raise_invalid('after', 'must not contain the todo itself; use another idempotency_key');
-    elsif p_stored_id <> p_new_id then
-        return;
-    end if;
+    with added as (
+        insert into dependencies (endpoint_id, todo_id, after_id, is_met, number)
+        select p_endpoint.id, p_id, t.id, t.is_done, 1 + coalesce(
+            (select d.number from dependencies d where d.after_id = t.id order by d.number desc limit 1), 0)
+        from todos_of_same_person(p_endpoint, p_after) t
+        returning *)
+    select count(*), bool_and(is_met) as are_met, max(number) filter (where not is_met) as dependents
+    into v_added from added;
 
-    perform lock_dependencies(p_endpoint, p_after);
-    select coalesce(array_agg(t.row_id) filter (where not t.is_done), '{}'),
-           coalesce(array_agg(t.id) filter (where t.is_done), '{}')
-    into v_rows, v_done from todos_of_same_person(p_endpoint, p_after) t;
-    if cardinality(v_rows) + cardinality(v_done) < cardinality(p_after) then
+    if v_added.count < cardinality(array(select distinct unnest(p_after))) then
         perform raise_error('not_found', 'a todo in after was not found; check the ids', '{"field": "after"}');
-    elsif exists (select from todos t where t.ctid = any (v_rows) and cardinality(t.dependents) >= 1000) then
-        perform raise_error('limit_exceeded', 'at most 1,000 todos can wait for one todo; create the others later');
+    elsif v_added.dependents > 1000 then
+        perform raise_error('limit_exceeded', '1,000 todos were created after that todo; wait until it is done');
+    elsif v_added.are_met then
+        perform make_ready(p_endpoint, array[p_id], 'unblocked');
     end if;
-    update todos t set dependents = t.dependents || p_new_id where t.ctid = any (v_rows);
-    perform unblock_todos(array[p_new_id], v_done);
 end $$;
 
 
@@ -74,13 +68,19 @@ begin
             for v_id in select t.id from todos_of_same_person(p_endpoint, p_ids) t where not t.is_done order by 1 loop
                 perform lock_without_waiting(v_id);
             end loop;
-            return;
+            exit;
         exception when lock_not_available then  -- this has released the locks
             if v_is_waiting then
                 raise;  -- the caller's own lock_timeout
             end if;
         end;
     end loop;
+
+    -- Each transaction writes the flag once, even if it is set. A worker at REPEATABLE READ then gets a serialization
+    -- failure instead of missing a new dependent.
+    update todos t set has_dependents = true
+    where t.id = any (array(select p.id from todos_of_same_person(p_endpoint, p_ids) p where not p.is_done))
+      and not (t.has_dependents and t.xmin = pg_current_xact_id()::xid);
 end $$;
 
 
@@ -94,43 +94,31 @@ end $$;
 
 
 create or replace function switchboard_private.todos_of_same_person(p_endpoint endpoints, p_ids uuid[])
-returns table (row_id tid, id uuid, is_done boolean)
+returns table (id uuid, is_done boolean)
 language sql stable
 as $$
-    select t.ctid, t.id, t.status = 'done' from todos t
+    select t.id, t.status = 'done' from todos t
     where t.id = any (p_ids) and (select e.human_id from endpoints e where e.id = t.endpoint_id) = p_endpoint.human_id
 $$;
 
 
--- Removes p_done from what blocks these todos. Those that have nothing left become pending or scheduled.
-create or replace function switchboard_private.unblock_todos(p_ids uuid[], p_done uuid[]) returns void
+-- Dependents that have ended are locked too, because somebody may be retrying them.
+create or replace function switchboard_private.unblock_dependents(p_done uuid[]) returns void
 language plpgsql
 as $$
 declare
-    v_now  timestamptz := switchboard_private.now();
-    v_rows tid[]       := array(select t.ctid from todos t where t.id = any (p_ids) order by t.id for no key update);
-    v_todo record;
+    v_ids uuid[] := array(select d.todo_id from dependencies d where d.after_id = any (p_done));
 begin
-    for v_todo in
-        update todos t
-        set blocked_by = (select array_agg(b) from unnest(t.blocked_by) b where b <> all (p_done))
-        where t.ctid = any (v_rows)
-        returning t.ctid as row_id, t.endpoint_id, t.due_at, t.status = 'blocked' and t.blocked_by is null as is_free
-    loop
-        continue when not v_todo.is_free;
-        if v_todo.due_at > v_now then
-            update todos t set status = 'scheduled' where t.ctid = v_todo.row_id;
-        else
-            perform make_pending(e, array[v_todo.row_id], p_reason => 'unblocked')
-            from endpoints e where e.id = v_todo.endpoint_id;
-        end if;
-    end loop;
+    perform from todos t where t.id = any (v_ids) order by t.id for no key update;
+    update dependencies d set is_met = true where d.after_id = any (p_done);
+    perform make_ready((select e from endpoints e where e.id = t.endpoint_id), array_agg(t.id), 'unblocked')
+    from todos t where t.id = any (v_ids) and t.blocked_on = 'todos' group by t.endpoint_id;
 end $$;
 
 
--- claim_next for a call that holds the locks of unblock_todos. After ten lock timeouts it returns no row, as
+-- claim_next for a call that may hold the locks of unblock_dependents. After ten lock timeouts it returns no row, as
 -- claim_next does for a locked budget. An error would roll back the completion.
-create or replace function switchboard_private.claim_after_unblocking(
+create or replace function switchboard_private.claim_after_completing(
     p_endpoint text, p_owner text, p_queues text[], p_lease_ttl_seconds integer)
 returns setof switchboard.todo
 language plpgsql
@@ -152,18 +140,26 @@ end $$;
 create or replace function switchboard_private.dependencies_json(p_id uuid) returns jsonb
 language plpgsql stable
 as $$
+declare
+    v_after uuid[] := array(select d.after_id from dependencies d where d.todo_id = p_id order by 1 limit 51);
 begin
-    return coalesce((
-        select jsonb_strip_nulls(jsonb_build_object(
-            'after', t.after[:50], 'after_truncated', nullif(cardinality(t.after) > 50, false),
-            'blocked_by', (select jsonb_agg(b) from (
-                select * from blocking_todos(t.blocked_by)
-                order by status in ('dead_letter', 'deleted') desc, id limit 20) b)))
-        from todos t where t.id = p_id and t.after is not null), '{}');
+    if v_after = '{}' then
+        return '{}';
+    end if;
+    return jsonb_strip_nulls(jsonb_build_object(
+        'after', v_after[:50], 'after_truncated', nullif(cardinality(v_after) > 50, false),
+        'blocked_by', (select jsonb_agg(b)
+                       from (select id, status from blocking_todos(p_id) order by is_stuck desc, id limit 20) b)));
 end $$;
 
 
--- "deleted" is a dead letter that was pruned while the todo that waits for it was a dead letter too.
-create or replace function switchboard_private.blocking_todos(p_ids uuid[]) returns table (id uuid, status text)
+-- What a todo still waits for. is_stuck: that todo will not be done unless a person acts.
+-- The status "deleted" is left over from 1.0, which could prune such a todo.
+create or replace function switchboard_private.blocking_todos(p_id uuid)
+returns table (id uuid, title text, status text, is_stuck boolean)
 language sql stable
-as $$ select b, coalesce((select t.status::text from todos t where t.id = b), 'deleted') from unnest(p_ids) b $$;
+as $$
+    select d.after_id, t.title, coalesce(t.status::text, 'deleted'), t.id is null or t.finished_at is not null
+    from dependencies d left join lateral (select * from todos where id = d.after_id limit 1) t on true
+    where d.todo_id = p_id and not d.is_met
+$$;

@@ -3,7 +3,7 @@
 
 create or replace function switchboard.get_todo(p_endpoint text, p_id uuid) returns switchboard.todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set search_path = switchboard_private, pg_temp
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'get_todo');
@@ -22,21 +22,18 @@ language plpgsql security definer
 set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
 as $$
 declare
-    v_endpoint endpoints := find_endpoint(p_endpoint, 'list_todos');
+    v_endpoint endpoints     := find_endpoint(p_endpoint, 'list_todos');
+    v_statuses todo_status[] := matching_statuses(nullif(p_state, ''), null);
 begin
-    if p_limit < 1 then
-        perform raise_invalid('limit', 'must be at least 1');
-    elsif p_state not in ('', 'pending', 'claimed', 'done', 'failed') then
-        perform raise_invalid('state', 'must be one of: pending, claimed, done, failed');
-    elsif p_queue <> '' and v_endpoint.id is not null then
+    perform checked_range('limit', p_limit, 1);
+    if p_queue <> '' and v_endpoint.id is not null then
         perform check_queue(v_endpoint, p_queue);
     end if;
     return query
     select (as_todo(t)).* from todos t
-    where t.id = any (array(select newest_todos(
-        v_endpoint.id, case when p_queue <> '' then array[p_queue] else v_endpoint.queues end,
-        matching_statuses(p_state, null), least(coalesce(p_limit, 50), 200),
-        coalesce(p_before, 'ffffffff-ffff-ffff-ffff-ffffffffffff'))))
+    where t.id = any (array(select list_todo_ids(
+        array[v_endpoint.id], case when p_queue <> '' then array[p_queue] else v_endpoint.queues end,
+        v_statuses, least(coalesce(p_limit, 50), 200), coalesce(p_before, 'ffffffff-ffff-ffff-ffff-ffffffffffff'))))
     order by t.id desc;
 end $$;
 
@@ -49,19 +46,18 @@ p_state: pending, claimed, done or failed. Errors: invalid_argument, forbidden (
 -- value has the same collation as its field in switchboard.todo. Otherwise it builds the whole row for that field.
 create or replace function switchboard_private.as_todo(p_row todos, p_lease_token text default null)
 returns switchboard.todo
-language sql immutable
+language sql stable
 as $$
     select row(
         p_row.id, p_lease_token collate "C", case when p_row.status = 'claimed' then p_row.due_at end,
         p_row.endpoint_id, p_row.queue,
         case p_row.status when 'claimed' then 'claimed' when 'done' then 'done'
-                          when 'retrying' then 'failed' when 'dead_letter' then 'failed' else 'pending' end,
+            else case when p_row.status = any ('{retrying,dead_letter,canceled}') then 'failed' else 'pending' end end,
         p_row.title, p_row.attempt, p_row.max_attempts, p_row.owner, nullif(p_row.assignee, ''),
         p_row.kind, p_row.source, p_row.trust_mode, p_row.idempotency_key, p_row.event_id, p_row.created_at,
         case when p_row.status = 'scheduled' then p_row.due_at end, p_row.claimed_at,
         case when p_row.status = 'retrying' then p_row.due_at end, p_row.finished_at,
-        case when p_row.status <> 'blocked' then null when p_row.blocked_by is null then 'answer' else 'todos' end,
-        p_row.progress, p_row.result, p_row.payload)::switchboard.todo
+        p_row.blocked_on, p_row.progress, p_row.result, p_row.payload, p_row.status::text)::switchboard.todo
 $$;
 
 
@@ -69,6 +65,7 @@ $$;
 create or replace function switchboard_private.read_todo(p_endpoint_id uuid, p_queues text[], p_id uuid)
 returns switchboard.todo
 language plpgsql
+set enable_seqscan = off
 as $$
 declare
     v_todo switchboard.todo;
@@ -81,52 +78,116 @@ begin
 end $$;
 
 
+-- Like read_todo, but locks the todo and returns its row.
+create or replace function switchboard_private.lock_todo(p_endpoint_id uuid, p_queues text[], p_id uuid) returns todos
+language sql
+as $$
+    select from todos t where t.endpoint_id = p_endpoint_id and t.id = p_id for no key update;
+    select read_todo(p_endpoint_id, p_queues, p_id);
+    select * from todos t where t.id = p_id;
+$$;
+
+
 -- The statuses that match the filters "state" and "status". Either may be null.
 create or replace function switchboard_private.matching_statuses(p_state text, p_status text) returns todo_status[]
 language sql stable
 as $$
+    select checked_choice('state', p_state, '{pending,claimed,done,failed}'),
+           checked_choice('status', p_status, enum_range(null::todo_status)::text[]);
     select array(
         select s from unnest(case p_state
             when 'pending' then '{pending,scheduled,blocked}' when 'claimed' then '{claimed}' when 'done' then '{done}'
-            when 'failed' then '{retrying,dead_letter}' else enum_range(null::todo_status) end) s
+            when 'failed' then '{retrying,dead_letter,canceled}' else enum_range(null::todo_status) end) s
         where p_status is null or s::text = p_status)
 $$;
 
 
--- A queue in claim order, for one assignee ('' for unassigned todos). Inlined into its callers, which add a LIMIT.
-create or replace function switchboard_private.pending_todos(
-    p_endpoint_id uuid, p_queue text, p_assignee text, p_from timestamptz default '-infinity')
-returns table (row_id tid, id uuid, created_at timestamptz, queued_at timestamptz, claims integer, trust_mode text,
-               waiting_since timestamptz, locked_by xid, pending_since timestamptz)
-language sql stable
+-- The first column of the index todos_pending. PostgreSQL compares every entry of an index page that it reads, and a
+-- hash is much faster to compare than an id and a name. A query that returns todos must also compare those.
+create or replace function switchboard_private.queue_hash(p_endpoint_id uuid, p_queue text) returns bigint
+language sql immutable
+as $$ select hashtextextended(p_queue, uuid_hash_extended(p_endpoint_id, 0)) $$;
+
+
+-- Whether an unassigned, pending todo is in a queue at or after a position. Use it with ORDER BY queued_at.
+create or replace function switchboard_private.is_queued(
+    p_todo todos, p_endpoint_id uuid, p_queue text, p_from timestamptz)
+returns boolean
+language sql immutable
 as $$
-    select t.ctid, t.id, t.created_at, t.queued_at, t.claims, t.trust_mode,
-           case when t.claims = 0 then t.pending_since else t.created_at end,  -- without the time before its start
-           t.xmax, t.pending_since
-    from todos t
-    where t.endpoint_id = p_endpoint_id and t.assignee = p_assignee and t.queue = p_queue and t.status = 'pending'
-      and t.queued_at >= p_from
-    order by t.queued_at
+    select queue_hash(p_todo.endpoint_id, p_todo.queue) = queue_hash(p_endpoint_id, p_queue)
+       and p_todo.queued_at >= p_from and p_todo.assignee = ''
 $$;
 
 
--- The ORDER BY keeps the planner on todos_due.
-create or replace function switchboard_private.claimed_todos(p_endpoint_id uuid)
-returns table (queue text, claimed_at timestamptz, due_at timestamptz)
+-- The pending todos of one assignee ('' for nobody), oldest first, except those from open webhooks. Those are never
+-- assigned. Callers add a LIMIT.
+create or replace function switchboard_private.trusted_todos(p_endpoint_id uuid, p_queue text, p_assignee text)
+returns table (row_id tid, id uuid, claims integer, created_at timestamptz, pending_since timestamptz)
 language sql stable
 as $$
-    select t.queue, t.claimed_at, t.due_at from todos t
-    where t.endpoint_id = p_endpoint_id and t.status = 'claimed' and t.due_at is not null
+    select t.ctid, t.id, t.claims, t.created_at, t.pending_since from todos t
+    where t.endpoint_id = p_endpoint_id and t.assignee = p_assignee and t.queue = p_queue
+      and t.status = 'pending' and t.trust_mode <> 'open'
+    order by t.created_at
+$$;
+
+
+create or replace function switchboard_private.claimed_todos(p_endpoint_id uuid, p_queue text) returns setof todos
+language sql stable
+as $$
+    select * from todos t
+    where t.endpoint_id = p_endpoint_id and t.status = 'claimed' and t.queue = p_queue and t.due_at is not null
     order by t.due_at
 $$;
 
 
--- Counts the pending todos of a queue, but not beyond p_limit.
-create or replace function switchboard_private.count_pending(p_endpoint endpoints, p_queue text, p_limit integer)
+-- The todos of a queue with one status other than claimed, newest first. Callers add a LIMIT.
+-- With a plain "id < p_before order by id", the planner might read all todos through the primary key.
+create or replace function switchboard_private.newest_todos(
+    p_endpoint_id uuid, p_queue text, p_status todo_status,
+    p_before uuid default 'ffffffff-ffff-ffff-ffff-ffffffffffff')
+returns setof todos
+language sql stable
+as $$
+    select * from todos t
+    where t.endpoint_id = p_endpoint_id and t.status = p_status and t.status <> 'claimed'
+      and (t.queue, t.id) < (p_queue, p_before) and t.queue >= p_queue
+    order by t.queue desc, t.id desc
+$$;
+
+
+create or replace function switchboard_private.oldest_todos(
+    p_endpoint_id uuid, p_queue text, p_status todo_status,
+    p_after uuid default '00000000-0000-0000-0000-000000000000')
+returns setof todos
+language sql stable
+as $$
+    select * from todos t
+    where t.endpoint_id = p_endpoint_id and t.status = p_status and t.status <> 'claimed'
+      and (t.queue, t.id) > (p_queue, p_after) and t.queue <= p_queue
+    order by t.queue, t.id
+$$;
+
+
+-- Counts the todos of a queue with one status, but not beyond p_limit. Null means no limit.
+create or replace function switchboard_private.count_todos(
+    p_endpoint_id uuid, p_queue text, p_status todo_status, p_limit integer)
 returns integer
 language plpgsql stable
 as $$
 begin
-    return (select least(count(*), p_limit) from unnest(array[''] || p_endpoint.assignees) a,
-            lateral (select from pending_todos(p_endpoint.id, p_queue, a) limit p_limit) t);
+    if p_status = 'claimed' then
+        return (select count(*) from (select from claimed_todos(p_endpoint_id, p_queue) limit p_limit) t);
+    end if;
+    return (select count(*) from (select from newest_todos(p_endpoint_id, p_queue, p_status) limit p_limit) t);
+end $$;
+
+
+-- All queues of an endpoint, including quarantine and those that are no longer granted.
+create or replace function switchboard_private.all_queues(p_endpoint_id uuid) returns text[]
+language plpgsql stable
+as $$
+begin
+    return array(select q.name from queues q where q.endpoint_id = p_endpoint_id);
 end $$;

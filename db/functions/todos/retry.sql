@@ -1,24 +1,22 @@
--- How a todo becomes pending again, by request or because its time has come, and how it becomes a dead letter
--- (SPEC-0003, "Lease-Expiry Requeue" and "Bounded Retries").
+-- Requeuing todos, by request or because their time has come (SPEC-0003, "Lease-Expiry Requeue" and "Bounded Retries").
 
 create or replace function switchboard.retry(p_endpoint text, p_id uuid) returns switchboard.todo
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set search_path = switchboard_private, pg_temp
 as $$
 declare
-    v_endpoint endpoints        := find_endpoint(p_endpoint, 'retry');
-    v_todo     switchboard.todo := read_todo(v_endpoint.id, v_endpoint.queues, p_id);
-    v_row      tid;
+    v_endpoint endpoints := find_endpoint(p_endpoint, 'retry');
+    v_state    text      := (read_todo(v_endpoint.id, v_endpoint.queues, p_id)).state;
 begin
     perform check_active(v_endpoint);
-    select t.ctid into v_row from todos t
-    where t.endpoint_id = v_endpoint.id and t.id = p_id and t.status in ('retrying', 'dead_letter')
-    for no key update;
-    if not found then
-        perform raise_error('conflict', 'only a failed todo can be retried', jsonb_build_object('state', v_todo.state));
+    if v_state = 'failed' then  -- otherwise the lock could wait for a worker's open transaction
+        v_state := (as_todo(lock_todo(v_endpoint.id, null, p_id))).state;
     end if;
-    perform retry_rows(v_endpoint, array[v_row]);
-    return read_todo(v_endpoint.id, null, p_id);
+    if v_state <> 'failed' then
+        perform raise_error('conflict', 'only a failed todo can be retried', jsonb_build_object('state', v_state));
+    end if;
+    perform restart_todos(v_endpoint, array[p_id]);
+    return hide_unless_readable(v_endpoint, read_todo(v_endpoint.id, null, p_id));
 end $$;
 
 comment on function switchboard.retry is
@@ -29,149 +27,120 @@ Errors: not_found, conflict (not failed, its idempotency key is in use, or the e
 
 create or replace function switchboard.retry_failed(p_endpoint text, p_queue text) returns integer
 language plpgsql security definer
-set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off
+set search_path = switchboard_private, pg_temp
 set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'retry');
-    v_rows     tid[];
+    v_ids      uuid[];
 begin
     perform check_active(v_endpoint), check_queue(v_endpoint, p_queue);
-    v_rows := array(
-        with dead_letters as (
-            select t.ctid as row_id, t.id, t.idempotency_key as key, is_discarded(t.result) as discarded from todos t
-            where t.endpoint_id = v_endpoint.id and t.status = 'dead_letter' and t.finished_at is not null
-              and t.queue = p_queue and not exists (select from live_todo(t.endpoint_id, t.idempotency_key))
+    v_ids := array(
+        with ended as (
+            select t.id, t.idempotency_key as key, t.status from todos t
+            where t.endpoint_id = v_endpoint.id and t.status in ('dead_letter', 'canceled') and t.queue = p_queue
+              and not exists (select from live_todo(t.endpoint_id, t.idempotency_key))
             for no key update skip locked)
-        select d.row_id
-        from (select *, row_number() over (partition by key order by id desc) as rank from dead_letters) d
-        where (d.key is null or d.rank = 1) and not d.discarded
-        order by d.id);
-    perform retry_rows(v_endpoint, v_rows);
-    return cardinality(v_rows);
+        select e.id from (select *, row_number() over (partition by key order by id desc) as rank from ended) e
+        where (e.key is null or e.rank = 1) and e.status = 'dead_letter');
+    perform restart_todos(v_endpoint, v_ids);
+    return cardinality(v_ids);
 exception when lock_not_available then
     perform raise_error('unavailable', 'a dead letter is locked; try again');
     return null;
 end $$;
 
 comment on function switchboard.retry_failed is
-'Retries the dead letters of a queue and returns how many. It skips those that were discarded, and those whose
-idempotency key is used by a live todo or by a newer dead letter.
+'Retries the dead letters of a queue and returns how many. It skips those whose idempotency key is used by a live todo,
+or by a newer todo of the queue that is canceled or a dead letter.
 Errors: invalid_argument, forbidden (queue), not_found, conflict, unavailable.';
 
 
-create or replace function switchboard_private.retry_rows(p_endpoint endpoints, p_rows tid[]) returns void
+create or replace function switchboard_private.restart_todos(p_endpoint endpoints, p_ids uuid[]) returns void
 language plpgsql
 set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
 as $$
 begin
     -- Look first, because the unique index would wait for any open transaction that has changed the live todo.
-    if exists (select from todos t where t.ctid = any (p_rows)
+    if exists (select from todos t where t.id = any (p_ids)
                and (select l.id from live_todo(t.endpoint_id, t.idempotency_key) l) <> t.id) then
         raise unique_violation;
     end if;
-    update todos t set status = 'blocked', due_at = switchboard_private.now(), finished_at = null, result = null
-    where t.ctid = any (p_rows) and t.blocked_by is not null;
-    -- The update has moved the blocked rows, so p_rows now finds only the others.
-    perform make_pending(p_endpoint, p_rows, p_reset_attempts => true);
+    perform make_ready(p_endpoint, p_ids, 'requeued', p_restart => true);
 exception when unique_violation or lock_not_available then
     perform raise_error('conflict', 'a live todo has the same idempotency key; retry after it has ended');
 end $$;
 
 
--- Puts back up to p_limit todos of each status whose time has come, and returns how many. Maintenance calls it for all
--- todos. A claim calls it for a few in the queue that it takes from, so that nothing waits for maintenance.
-create or replace function switchboard_private.release_due(
-    p_endpoint endpoints, p_statuses todo_status[], p_limit integer, p_queue text default null,
+-- Locks up to p_limit todos whose time has come.
+create or replace function switchboard_private.lock_due_todos(
+    p_endpoint_id uuid, p_queues text[], p_statuses todo_status[], p_limit integer,
     p_from timestamptz default '-infinity')
-returns integer
+returns uuid[]
 language plpgsql
 as $$
 declare
-    v_now  timestamptz := switchboard_private.now();
-    v_rows tid[]       := array(
-        select due.ctid from unnest(p_statuses) s, lateral (
-            select t.ctid from todos t
-            where t.endpoint_id = p_endpoint.id and t.status = s and t.due_at between p_from and v_now
-              and (p_queue is null or t.queue = p_queue)
-            order by t.due_at limit p_limit
-            for no key update skip locked) due);
+    v_now timestamptz := switchboard_private.now();
 begin
-    if cardinality(v_rows) > 0 then
-        perform move_due_rows(p_endpoint, v_rows);
-    end if;
-    return cardinality(v_rows);
+    return array(
+        select due.id from unnest(p_queues) q, unnest(p_statuses) s, lateral (
+            select t.id from todos t
+            where t.endpoint_id = p_endpoint_id and t.queue = q and t.status = s and t.due_at between p_from and v_now
+            order by t.due_at limit p_limit for no key update skip locked) due
+        limit p_limit);
 end $$;
 
 
--- Makes locked todos pending and sends their notifications. A todo gets its old position back. If that is below the
--- scan hint, it goes to the hint, which is the head of the queue.
-create or replace function switchboard_private.make_pending(
-    p_endpoint endpoints, p_rows tid[], p_reset_attempts boolean default false, p_reason text default 'requeued')
+-- Puts locked, due todos back, and returns how many there were. An expired lease ends its attempt first.
+create or replace function switchboard_private.requeue_todos(p_endpoint endpoints, p_ids uuid[]) returns integer
+language plpgsql
+as $$
+begin
+    if p_ids <> '{}' then
+        perform end_attempt(p_endpoint, t.id, t.owner, null, 'expired', null)
+        from todos t where t.id = any (p_ids) and t.status = 'claimed';
+        perform make_ready(p_endpoint, array_agg(t.id), 'requeued')
+        from todos t where t.id = any (p_ids) and t.finished_at is null;
+    end if;
+    return cardinality(p_ids);
+end $$;
+
+
+-- Requeues as many due todos as a claim wants, so that nothing waits for maintenance. They may become dead letters or
+-- be somebody else's; the last try of a claim then continues with more.
+create or replace function switchboard_private.requeue_for_claim(
+    p_endpoint endpoints, p_queue text, p_assignee text, p_limit integer, p_from timestamptz, p_last_try boolean)
 returns void
 language plpgsql
 as $$
 declare
-    v_now   timestamptz := switchboard_private.now();
-    v_hints scan_hints  := newest_hints(p_endpoint.id);
-    v_queue record;
+    v_ids uuid[];
 begin
-    for v_queue in
-        with moved as (
-            update todos t
-            set status = 'pending', pending_since = v_now,
-                -- Only 100 todos share a position, so that the hint can advance through a large number of them.
-                queued_at = greatest(t.queued_at,
-                                     pending_from(v_hints, t.queue) + r.position / 100 * interval '1 microsecond'),
-                attempt = case when p_reset_attempts then 0 else t.attempt end,
-                releases = case when p_reset_attempts then 0 else t.releases end,
-                claimed_at = null, due_at = null, finished_at = null, owner = null, lease_token = null,
-                progress = null, result = null
-            from unnest(p_rows) with ordinality r (row_id, position)
-            where t.ctid = r.row_id
-            returning t.queue, t.id)
-        select queue as name, array_agg(id) as ids from moved group by queue
     loop
-        perform notify_ready(p_endpoint, v_queue.name, v_queue.ids, p_reason);
+        v_ids := lock_due_todos(p_endpoint.id, array[p_queue], due_statuses(), p_limit, p_from);
+        exit when requeue_todos(p_endpoint, v_ids) = 0 or not p_last_try;
+        exit when exists (select from todos t
+                          where t.id = any (v_ids) and t.finished_at is null and t.assignee in ('', p_assignee));
+        p_limit := least(2 * p_limit, 1000);
     end loop;
 end $$;
 
 
-create or replace function switchboard_private.make_dead_letters(p_rows tid[], p_error text) returns void
-language plpgsql
-as $$
-begin
-    update todos t
-    set status = 'dead_letter', due_at = null, finished_at = switchboard_private.now(),
-        result = jsonb_build_object('error', p_error)
-    where t.ctid = any (p_rows);
-end $$;
-
-
--- Whether a dead letter has the result that op_discard gives it.
-create or replace function switchboard_private.is_discarded(p_result jsonb) returns boolean
+-- The statuses that end at due_at.
+create or replace function switchboard_private.due_statuses() returns todo_status[]
 language sql immutable
-as $$ select p_result is not distinct from '{"error": "discarded"}' $$;
+as $$ select '{claimed,retrying,scheduled}'::todo_status[] $$;
 
 
--- Turns up to p_limit todos of a revoked or expired endpoint into dead letters, and returns how many.
-create or replace function switchboard_private.end_live_todos(p_endpoint endpoints, p_limit integer) returns integer
-language plpgsql
-set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
+-- For each status that ends at due_at, the first todo of a queue that is due between two times.
+create or replace function switchboard_private.first_due_todos(
+    p_endpoint_id uuid, p_queue text, p_from timestamptz, p_until timestamptz)
+returns table (due_at timestamptz, created_at timestamptz)
+language sql stable
 as $$
-declare
-    v_rows tid[];
-begin
-    v_rows := array(
-        select t.ctid from todos t where t.endpoint_id = p_endpoint.id and t.due_at is not null
-        order by t.status, t.due_at limit p_limit for no key update skip locked);
-    v_rows := v_rows || array(
-        select t.ctid from todos t where t.endpoint_id = p_endpoint.id and t.status = 'pending'
-        order by t.assignee, t.queue, t.queued_at limit p_limit - cardinality(v_rows) for no key update skip locked);
-    perform record_attempts(v_rows, 'revoked', switchboard_private.now());
-    perform make_dead_letters(v_rows, case when p_endpoint.revoked_at is null then 'the endpoint expired'
-                                           else 'the endpoint was revoked' end);
-    return cardinality(v_rows);
-exception when lock_not_available then
-    return 0;  -- left for the next run of retire_endpoints
-end $$;
+    select first.* from unnest(due_statuses()) s, lateral (
+        select t.due_at, t.created_at from todos t
+        where t.endpoint_id = p_endpoint_id and t.queue = p_queue and t.status = s
+          and t.due_at between p_from and p_until
+        order by t.due_at limit 1) first
+$$;

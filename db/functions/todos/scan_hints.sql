@@ -10,24 +10,29 @@
 create or replace function switchboard_private.newest_hints(p_endpoint_id uuid) returns scan_hints
 language plpgsql stable
 as $$
-declare
-    v_hints scan_hints;
 begin
-    select * into v_hints from scan_hints h where h.endpoint_id = p_endpoint_id order by h.set_at desc limit 1;
-    return v_hints;
+    return (select h from scan_hints h where h.endpoint_id = p_endpoint_id
+            order by h.set_at desc, h.position desc limit 1);
 end $$;
 
 
 -- The hints from ten seconds before p_set_at, or else the oldest ones. Every endpoint has at least one row.
+-- They are never later than the newest hints, because requeued todos are placed there.
 create or replace function switchboard_private.earlier_hints(p_endpoint_id uuid, p_set_at timestamptz)
 returns scan_hints
 language plpgsql stable
 as $$
-begin
-    return coalesce(
+declare
+    v_newest scan_hints := newest_hints(p_endpoint_id);
+    v_hints  scan_hints := coalesce(
         (select h from scan_hints h where h.endpoint_id = p_endpoint_id and h.set_at <= p_set_at - interval '10 seconds'
          order by h.set_at desc limit 1),
         (select h from scan_hints h where h.endpoint_id = p_endpoint_id order by h.set_at limit 1));
+begin
+    v_hints.due_from     := least(v_hints.due_from, v_newest.due_from);
+    v_hints.pending_from := coalesce((select jsonb_object_agg(key, least(value, v_newest.pending_from->key))
+                                      from jsonb_each(v_hints.pending_from)), '{}');
+    return v_hints;
 end $$;
 
 
@@ -35,6 +40,22 @@ end $$;
 create or replace function switchboard_private.pending_from(p_hints scan_hints, p_queue text) returns timestamptz
 language sql stable
 as $$ select coalesce(to_timestamp((p_hints.pending_from->p_queue)::bigint / float8 '1e6'), '-infinity') $$;
+
+
+-- False if nothing was due half a second ago. A claim then saves the search for due todos.
+create or replace function switchboard_private.may_have_due_todos(p_hints scan_hints) returns boolean
+language sql
+as $$ select p_hints.due_from < switchboard_private.now() - interval '0.5 seconds' $$;
+
+
+-- A todo that comes back gets its old position, or the head of the queue if the hint has passed that. p_number counts
+-- those that come back together. Only 100 share a position, so that the hint can advance through them.
+create or replace function switchboard_private.queue_position(p_hints scan_hints, p_todo todos, p_number bigint)
+returns timestamptz
+language sql stable
+as $$
+    select greatest(p_todo.created_at, pending_from(p_hints, p_todo.queue) + p_number / 100 * interval '1 microsecond')
+$$;
 
 
 create or replace function switchboard_private.advance_hints(p_endpoint endpoints, p_hints scan_hints) returns void
@@ -45,7 +66,8 @@ begin
         p_hints := earlier_hints(p_endpoint.id, p_hints.set_at);
     end if;
     p_hints := compute_hints(p_endpoint, p_hints);
-    insert into scan_hints values (p_hints.*);
+    insert into scan_hints (endpoint_id, set_at, due_from, pending_from)
+    values (p_endpoint.id, p_hints.set_at, p_hints.due_from, p_hints.pending_from);
 end $$;
 
 
@@ -59,16 +81,16 @@ declare
     v_new scan_hints := compute_hints(p_endpoint, null);
 begin
     -- Workers may have been notified of these todos while they could not find them.
-    perform pg_notify('todo_ready', concat(p_endpoint.id, ':', q))
+    perform send_todo_ready(p_endpoint, q)
     from unnest(p_endpoint.queues) q, newest_hints(p_endpoint.id) newest
     where case when v_new.pending_from->q < newest.pending_from->q then has_room(p_endpoint, q) end;
 
     v_new.due_from := v_new.due_from - interval '10 seconds';  -- there will be no earlier hints to fall back on
     v_new.pending_from := coalesce((
-        select jsonb_object_agg(key, least(value, v_new.pending_from->key)) from jsonb_each(v_old.pending_from)
-        where key = any (p_endpoint.queues)), '{}');
+        select jsonb_object_agg(key, least(value, v_new.pending_from->key)) from jsonb_each(v_old.pending_from)), '{}');
     delete from scan_hints h where h.endpoint_id = p_endpoint.id;
-    insert into scan_hints values (v_new.*);
+    insert into scan_hints (endpoint_id, set_at, due_from, pending_from)
+    values (p_endpoint.id, v_new.set_at, v_new.due_from, v_new.pending_from);
     return 1;
 end $$;
 
@@ -80,20 +102,20 @@ returns scan_hints
 language plpgsql
 as $$
 declare
-    v_now    timestamptz := switchboard_private.now();
-    v_latest timestamptz := v_now - interval '0.1 seconds';
+    v_now      timestamptz := switchboard_private.now();
+    v_latest   timestamptz := v_now - interval '0.1 seconds';
+    v_due_from timestamptz := coalesce(p_from.due_from, '-infinity');
     -- A todo that one of these transactions is claiming still looks pending. It must not hold the hint back.
-    v_open   xid[]       := array(select x::xid from pg_snapshot_xip(pg_current_snapshot()) x);
+    v_open     xid[]       := array(select x::xid from pg_snapshot_xip(pg_current_snapshot()) x);
+    v_hints    scan_hints;
 begin
-    return row(p_endpoint.id, v_now,
-        (select least(min(first.due_at), v_latest)
-         from unnest('{claimed,retrying,scheduled}'::todo_status[]) s,
-         lateral (select t.due_at from todos t
-                  where t.endpoint_id = p_endpoint.id and t.status = s
-                    and t.due_at between coalesce(p_from.due_from, '-infinity') and v_now
-                  order by t.due_at limit 1) first),
-        (select jsonb_object_agg(q, (extract(epoch from least(first.queued_at, v_latest)) * 1e6)::bigint - 1)
-         from unnest(p_endpoint.queues) q
-         left join lateral (select t.queued_at from pending_todos(p_endpoint.id, q, '', pending_from(p_from, q)) t
-                            where t.locked_by <> all (v_open) limit 1) first on true))::scan_hints;
+    select v_now,
+           least(v_latest, min((select min(due_at) from first_due_todos(q.endpoint_id, q.name, v_due_from, v_now)))),
+           jsonb_object_agg(q.name, (extract(epoch from least(v_latest, (
+               select t.queued_at from todos t
+               where is_queued(t, q.endpoint_id, q.name, pending_from(p_from, q.name)) and t.xmax <> all (v_open)
+               order by t.queued_at limit 1))) * 1e6)::bigint - 1)
+    into v_hints.set_at, v_hints.due_from, v_hints.pending_from
+    from queues q where q.endpoint_id = p_endpoint.id;
+    return v_hints;
 end $$;

@@ -7,7 +7,6 @@ create or replace function switchboard_private.search_todos(
 returns uuid[]
 language plpgsql stable
 set plan_cache_mode = force_custom_plan  -- removes the comparisons that this search does not need
-set enable_indexscan = off               -- a bitmap scan reads each page once
 as $$
 declare
     v_from     uuid;
@@ -17,73 +16,40 @@ declare
         select '%' || like_escape(regexp_replace(word, '(?=[%_!])', '!', 'g'), '!') || '%'
         from string_to_table(lower(p_search), ' ') word);
 begin
-    perform from todos t
-    where t.id = parse_uuid(p_search) and (t.endpoint_id = any (p_endpoint_ids) and t.status = any (p_statuses)) is true
-      and (p_queues is null or t.queue = any (p_queues));
-    if found then
+    if (select t.endpoint_id = any (p_endpoint_ids) and t.status = any (p_statuses)
+               and (p_queues is null or t.queue = any (p_queues))
+        from todos t where t.id = parse_uuid(p_search)) then
         return array[p_search::uuid];
     end if;
 
-    v_from := search_start(p_endpoint_ids, p_statuses);
+    v_from   := coalesce(nth_ended_todo(p_endpoint_ids, p_statuses, 20001), '00000000-0000-0000-0000-000000000000');
+    p_queues := coalesce(p_queues, array(select distinct name from queues where endpoint_id = any (p_endpoint_ids)));
     return array(
-        select t.id from (  -- each branch matches one partial index
-            select * from todos where status = 'pending' and 'pending' = any (p_statuses)
+        select t.id from (  -- each branch matches one range of an index
+            select * from todos where status = 'claimed' and due_at is not null
             union all
-            select * from todos where status = any (p_statuses) and due_at is not null
+            select * from todos where status in ('pending', 'scheduled', 'blocked', 'retrying')
             union all
-            select * from todos where status = any (p_statuses) and finished_at is not null and id > v_from) t
-        where t.endpoint_id = any (p_endpoint_ids) and (p_queues is null or is_in_queues(t.queue, p_queues))
-          and (t.idempotency_key = p_search or strpos(t.id::text, v_id_part) > 0
+            select * from todos where status in ('done', 'canceled', 'dead_letter') and id > v_from) t,
+        lateral (select t.title || coalesce(' ' || case when t.status not in ('pending', 'scheduled', 'claimed', 'done')
+                                                        then result_text(t.result) end, '')
+                                || coalesce(' ' || t.owner, '')) s (searched)
+        where t.endpoint_id = any (p_endpoint_ids) and t.status = any (p_statuses) and t.queue = any (p_queues)
+          and (p_search in (t.idempotency_key, t.assignee) or strpos(t.id::text, v_id_part) > 0
                -- "C" is faster, but knows only the letters A to Z.
-               or case when v_is_ascii
-                  then lower(searched_text(t.status, t.title, t.result, t.owner) collate "C") like all (v_patterns)
-                  else lower(searched_text(t.status, t.title, t.result, t.owner) collate "default")
-                       like all (v_patterns) end));
+               or case when v_is_ascii then lower(searched collate "C") like all (v_patterns)
+                       else lower(searched collate "default") like all (v_patterns) end));
 end $$;
 
 
-create or replace function switchboard_private.searched_text(
-    p_status todo_status, p_title text, p_result jsonb, p_owner text)
-returns text
-language sql immutable
-as $$
-    select case when p_status in ('retrying', 'dead_letter', 'blocked')
-                then p_title || ' ' || coalesce(result_text(p_result), '') else p_title end
-        || coalesce(' ' || p_owner, '')
-$$;
-
-
--- An id above which there are at least 20,000 ended todos. The index has one list for each endpoint and status. This
--- merges them in steps of 200 todos, always continuing in the list whose position is the newest.
-create or replace function switchboard_private.search_start(p_endpoint_ids uuid[], p_statuses todo_status[])
+-- The id of the ended todo at p_position, counted from the newest. Null if there are fewer.
+create or replace function switchboard_private.nth_ended_todo(
+    p_endpoint_ids uuid[], p_statuses todo_status[], p_position integer)
 returns uuid
-language plpgsql stable
-set plan_cache_mode = force_generic_plan
-set enable_indexscan = on set enable_sort = off set enable_incremental_sort = off
-as $$
-declare
-    v_positions uuid[] := array(select older from unnest(p_endpoint_ids) e, unnest(p_statuses) s,
-                                skip_ended_todos(e, s, 'ffffffff-ffff-ffff-ffff-ffffffffffff') older);
-    v_newest    uuid;
-begin
-    for v_step in 0..100 loop
-        select id into v_newest from unnest(v_positions) id order by id desc limit 1;
-        if not found then
-            return '00000000-0000-0000-0000-000000000000';
-        end if;
-        v_positions := array_remove(v_positions, v_newest) || array(
-            select older from todos t, skip_ended_todos(t.endpoint_id, t.status, t.id) older where t.id = v_newest);
-    end loop;
-    return v_newest;
-end $$;
-
-
--- The 200th id below p_before, or no row.
-create or replace function switchboard_private.skip_ended_todos(p_endpoint_id uuid, p_status todo_status, p_before uuid)
-returns setof uuid
 language sql stable
 as $$
-    select t.id from todos t
-    where t.endpoint_id = p_endpoint_id and t.status = p_status and t.finished_at is not null and t.id < p_before
-    order by t.id desc, t.queue desc offset 199 limit 1
+    select t.id from queues q, unnest(p_statuses) s,
+    lateral (select id from newest_todos(q.endpoint_id, q.name, s) limit p_position) t
+    where q.endpoint_id = any (p_endpoint_ids) and s in ('done', 'canceled', 'dead_letter')
+    order by t.id desc offset p_position - 1 limit 1
 $$;

@@ -7,24 +7,17 @@ language plpgsql stable
 as $$
 begin
     return coalesce(
-        (select 'actor ' || rule from unnest(p_webhook.ignore_actors) rule, unnest(find_actors(p_event, p_json)) actor
-         where lower(rule) = lower(actor) limit 1),
+        (select 'actor ' || rule from unnest(p_webhook.ignore_actors) rule
+         where lower(rule) in (select lower(one_line(first_text(p_json, array[path]), 200))
+                               from unnest(actor_paths(p_event.source_type)) path) limit 1),
         (select 'event ' || rule from unnest(p_webhook.ignore_events) rule
-         where rule in (p_event.event_type, p_event.event_type || '.' || (p_json->>'action')) limit 1),
+         where rule in (p_event.event_type, p_event.event_type || '.' || first_text(p_json, '{action}')) limit 1),
         (select 'field ' || rule from unnest(p_webhook.ignore_fields) rule, split_part(rule, '=', 1) path
-         where rule = path || '=' || (p_json #>> string_to_array(path, '.'))
-            or (rule = path and p_json #> string_to_array(path, '.') <> 'null') limit 1));
+         cross join jsonb_extract_path(p_json, variadic string_to_array(path, '.')) value
+         where (rule = path and value <> 'null')  -- a long list or object equals no rule, so it is not turned into text
+            or rule = path || '=' || case when pg_column_size(value) < 200 then value #>> '{}'
+                                          else first_text(p_json, array[path]) end limit 1));
 end $$;
-
-
-create or replace function switchboard_private.record_ignored(p_webhook webhooks, p_rule text) returns void
-language sql
-as $$
-    update webhooks w
-    set ignored = w.ignored + 1, last_ignored_at = switchboard_private.now(), last_ignored_rule = p_rule
-    where w.endpoint_id = p_webhook.endpoint_id and w.id = p_webhook.id;
-    select count_delivery(p_webhook, 'ignored');
-$$;
 
 
 -- The rules in an argument, or p_current if it was left out. An empty list counts as left out, so "none" clears them.
@@ -35,6 +28,7 @@ as $$
 declare
     v_rules text[] := text_array(p_request.arguments->p_name);
 begin
+    perform check_length(p_name || '[]', rule, 200) from unnest(v_rules) rule;
     if cardinality(v_rules) > 20 or '' = any (v_rules) then
         perform raise_invalid(p_name, 'must have at most 20 entries and no empty one; pass "none" to clear it');
     elsif exists (select from unnest(v_rules) rule where rule ~ E'^\\s|\\s$|[\r\n]') then

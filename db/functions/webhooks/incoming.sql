@@ -6,7 +6,7 @@ language plpgsql
 as $$
 declare
     v_endpoint endpoints := lock_endpoint((p_request.endpoint).id);
-    v_type     text      := p_request.arguments->>'source_type';
+    v_type     text      := checked_choice('source_type', p_request.arguments->>'source_type', source_types());
     v_token    text      := new_token();
     v_webhook  webhooks;
 begin
@@ -22,8 +22,8 @@ begin
     insert into webhooks (endpoint_id, source_type, queue, dedupe_hours, token_digest, encrypted_secret, created_at,
                           ignore_actors, ignore_events, ignore_fields)
     values (v_endpoint.id, v_type, p_request.arguments->>'queue',
-            coalesce((p_request.arguments->'dedupe_hours')::integer, 0), hash_token(v_token),
-            webhook_secret(p_request, v_type), switchboard_private.now(),
+            coalesce(checked_range('dedupe_hours', (p_request.arguments->'dedupe_hours')::integer, 0, 720), 0),
+            hash_token(v_token), webhook_secret(p_request, v_type), switchboard_private.now(),
             ignore_rules(p_request, 'ignore_actors', '{}'), ignore_rules(p_request, 'ignore_events', '{}'),
             ignore_rules(p_request, 'ignore_fields', '{}'))
     returning * into v_webhook;
@@ -36,9 +36,9 @@ end $$;
 create or replace function switchboard_private.op_list_webhooks(p_request request) returns jsonb
 language sql
 as $$
-    select bounded_list(p_request, 'webhooks', array(
+    select jsonb_build_object('webhooks', array(
         select webhook_json(w) from webhooks w where w.endpoint_id = any (p_request.endpoint_ids)
-        order by w.created_at), '{ignore_actors,ignore_events,ignore_fields,last_ignored_rule}')
+        order by w.created_at))
 $$;
 
 
@@ -59,7 +59,8 @@ declare
 begin
     update webhooks w
     set quarantine    = coalesce((p_request.arguments->'quarantine')::boolean, w.quarantine),
-        dedupe_hours  = coalesce((p_request.arguments->'dedupe_hours')::integer, w.dedupe_hours),
+        dedupe_hours  = coalesce(checked_range('dedupe_hours', (p_request.arguments->'dedupe_hours')::integer, 0, 720),
+                                 w.dedupe_hours),
         ignore_actors = ignore_rules(p_request, 'ignore_actors', w.ignore_actors),
         ignore_events = ignore_rules(p_request, 'ignore_events', w.ignore_events),
         ignore_fields = ignore_rules(p_request, 'ignore_fields', w.ignore_fields)

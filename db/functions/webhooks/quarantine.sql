@@ -6,16 +6,12 @@ language plpgsql
 as $$
 declare
     v_endpoint endpoints := p_request.endpoint;
-    v_row      tid;
-    v_queue    text;
+    v_todo     todos     := lock_todo(v_endpoint.id, null, p_request.id);
 begin
-    update todos t set queue = (select e.queue from events e where e.endpoint_id = t.endpoint_id and e.id = t.event_id)
-    where t.endpoint_id = v_endpoint.id and t.id = p_request.id and t.queue = 'quarantine' and t.finished_at is null
-    returning t.ctid, t.queue into v_row, v_queue;
-    if not found then
-        perform raise_error('conflict', 'the todo is not pending in quarantine; if it was discarded, replay its event');
+    if v_todo.queue <> 'quarantine' or v_todo.status <> 'pending' then
+        perform raise_error('conflict', 'the todo is not pending in quarantine; if it was canceled, replay its event');
     end if;
-    perform check_active(v_endpoint), check_queue(v_endpoint, v_queue);
-    perform make_pending(v_endpoint, array[v_row], p_reason => 'created'), write_audit(p_request, p_request.id::text);
-    return todo_answer(read_todo(v_endpoint.id, null, p_request.id));
+    perform move_todo(v_endpoint, v_todo, e.queue, 'created'), write_audit(p_request, p_request.id::text)
+    from events e where e.endpoint_id = v_endpoint.id and e.id = v_todo.event_id;
+    return todo_response(read_todo(v_endpoint.id, null, p_request.id));
 end $$;

@@ -1,59 +1,51 @@
 -- What differs between senders: how far they are trusted, and where a delivery has its id, type, actor and title.
 -- Signatures are checked by the server, which has the key to the secrets.
 
+create or replace function switchboard_private.source_types() returns text[]
+language sql immutable
+as $$ select array['github', 'gitea', 'stripe', 'slack', 'standard', 'cairn', 'generic', 'open'] $$;
+
+
 create or replace function switchboard_private.sender_trust(p_source_type text) returns text
 language sql immutable
 as $$ select case p_source_type when 'open' then 'open' when 'generic' then 'token' else 'signed' end $$;
 
 
--- The sender's id of a delivery, or else the digest of its body.
-create or replace function switchboard_private.find_delivery_id(p_event events, p_json jsonb) returns text
+-- Sets the type, the actor and the delivery id. Without the sender's id, that is the digest of the body.
+create or replace function switchboard_private.identify_event(p_event events, p_json jsonb) returns events
 language plpgsql stable
 as $$
 declare
     v_id text := case p_event.source_type
-        when 'github'   then scalar_text(p_event.headers->'x-github-delivery')
-        when 'gitea'    then scalar_text(p_event.headers->'x-gitea-delivery')
-        when 'standard' then scalar_text(p_event.headers->'webhook-id')
-        when 'stripe'   then scalar_text(p_json->'id')
-        when 'slack'    then scalar_text(p_json->'event_id')
-        when 'cairn'    then scalar_text(p_json->'event_id')
-        else coalesce(scalar_text(p_event.headers->'x-delivery-id'), scalar_text(p_event.headers->'webhook-id'))
-    end;
+        when 'github'   then first_text(p_event.headers, '{x-github-delivery}')
+        when 'gitea'    then first_text(p_event.headers, '{x-gitea-delivery}')
+        when 'standard' then first_text(p_event.headers, '{webhook-id}')
+        when 'stripe'   then first_text(p_json, '{id}')
+        when 'slack'    then first_text(p_json, '{event_id}')
+        when 'cairn'    then first_text(p_json, '{event_id}')
+        else first_text(p_event.headers, '{x-delivery-id, webhook-id}') end;
 begin
-    return case when v_id is null then encode(sha256(p_event.body), 'hex')
-                when octet_length(v_id) > 256 then encode(hash_token(v_id), 'hex')
-                else v_id end;
+    p_event.delivery_id := case when v_id is null then encode(sha256(p_event.body), 'hex')
+                                when octet_length(v_id) > 256 then encode(hash_token(v_id), 'hex') else v_id end;
+    p_event.actor       := one_line(first_text(p_json, actor_paths(p_event.source_type)), 200);
+    p_event.event_type  := one_line(case p_event.source_type
+        when 'github' then first_text(p_event.headers, '{x-github-event}')
+        when 'gitea'  then first_text(p_event.headers, '{x-gitea-event}')
+        when 'slack'  then first_text(p_json, '{event.type, type}')
+        else first_text(p_json, '{type, event}') end, 128);
+    return p_event;
 end $$;
 
 
-create or replace function switchboard_private.find_event_type(p_event events, p_json jsonb) returns text
+-- Where the names of the account that caused an event are. A Slack bot has several.
+create or replace function switchboard_private.actor_paths(p_source_type text) returns text[]
 language sql immutable
 as $$
-    select one_line(case p_event.source_type
-        when 'github' then p_event.headers->>'x-github-event'
-        when 'gitea'  then p_event.headers->>'x-gitea-event'
-        when 'slack'  then coalesce(scalar_text(p_json #> '{event,type}'), scalar_text(p_json->'type'))
-        else coalesce(scalar_text(p_json->'type'), scalar_text(p_json->'event'))
-    end, 128)
-$$;
-
-
--- The names of the account that caused an event. A Slack bot has several.
-create or replace function switchboard_private.find_actors(p_event events, p_json jsonb) returns text[]
-language plpgsql immutable
-as $$
-declare
-    v_paths text[] := case
-        when p_event.source_type in ('github', 'gitea') then array['sender.login']
-        when p_event.source_type = 'slack'
+    select case when p_source_type in ('github', 'gitea') then array['sender.login']
+        when p_source_type = 'slack'
             then '{event.user, event.bot_id, event.message.user, event.message.bot_id, user.id}'
-        else '{actor, actor.login, actor.id, sender, sender.login, sender.id}' end;
-begin
-    return array(select one_line(actor, 200)
-                 from unnest(v_paths) path, scalar_text(p_json #> string_to_array(path, '.')) actor
-                 where actor is not null);
-end $$;
+        else '{actor, actor.login, actor.id, sender, sender.login, sender.id}' end
+$$;
 
 
 -- For example "example/project pull request #2 opened: Fix the build", or "stripe invoice.paid".
@@ -68,21 +60,25 @@ declare
 begin
     if p_event.source_type in ('github', 'gitea') then
         v_prefix := concat_ws(' ',
-            coalesce(scalar_text(p_json #> '{repository,full_name}'), p_event.source_type),
-            replace(p_event.event_type, '_', ' '), '#' || scalar_text(v_item->'number'), scalar_text(p_json->'action'),
-            regexp_replace(scalar_text(p_json->'ref'), '^refs/(heads|tags)/', ''));
-        v_summary := coalesce(scalar_text(v_item->'title'), scalar_text(v_item->'name'),
-                              split_part(scalar_text(p_json #> '{head_commit,message}'), E'\n', 1));
+            coalesce(first_text(p_json, '{repository.full_name}'), p_event.source_type),
+            replace(p_event.event_type, '_', ' '), '#' || first_text(v_item, '{number}'),
+            first_text(p_json, '{action}'), regexp_replace(first_text(p_json, '{ref}'), '^refs/(heads|tags)/', ''));
+        v_summary := coalesce(first_text(v_item, '{title, name}'),
+                              split_part(first_text(p_json, '{head_commit.message}'), E'\n', 1));
     else
         v_prefix  := concat_ws(' ', p_event.source_type, coalesce(p_event.event_type, 'delivery'));
-        v_summary := coalesce(scalar_text(p_json->'title'), scalar_text(p_json->'subject'),
-            scalar_text(p_json->'summary'), scalar_text(p_json #> '{event,text}'), scalar_text(p_json->'message'));
+        v_summary := first_text(p_json, '{title, subject, summary, event.text, message}');
     end if;
     return coalesce(nullif(one_line(concat_ws(': ', v_prefix, v_summary), 500), ''), 'delivery');
 end $$;
 
 
--- A string or number as text. Null for an empty string and for any other kind of value.
-create or replace function switchboard_private.scalar_text(p_value jsonb) returns text
-language sql immutable
-as $$ select case when jsonb_typeof(p_value) in ('string', 'number') then nullif(p_value #>> '{}', '') end $$;
+-- The first of these paths that holds a number or a string other than "".
+create or replace function switchboard_private.first_text(p_json jsonb, p_paths text[]) returns text
+language plpgsql immutable
+as $$
+begin
+    return (select value #>> '{}'
+            from unnest(p_paths) path, jsonb_extract_path(p_json, variadic string_to_array(path, '.')) value
+            where jsonb_typeof(value) in ('string', 'number') and value <> '""' limit 1);
+end $$;

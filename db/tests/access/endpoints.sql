@@ -5,6 +5,11 @@ select expect(query, 'select ' || query, outcome) from (values
     ($$ name from create_human('Zoë Li') $$,                         'Zoë Li'),
     ($$ create_human('ada') $$,                                      'conflict'),
     ($$ create_human('a/b') $$,                                      'invalid_argument: name'),
+    ($$ create_human(null) $$,                                       'invalid_argument: name'),
+    ($$ update_endpoint('nobody') $$,                                'not_found'),
+    ($$ revoke_endpoint(null) $$,                                    'not_found'),
+    ($$ update_endpoint('agent', p_expires_at => '20000-01-01') $$,  'invalid_argument: expires_at'),
+    ($$ update_endpoint('agent', p_max_webhooks => 51) $$,           'invalid_argument: max_webhooks'),
     ($$ vend_endpoint('nobody', 'x', '{q}') $$,                      'not_found'),
     ($$ vend_endpoint('bob', 'agent', '{q}') $$,                     'conflict'),
     ($$ vend_endpoint('ada', 'a b', '{q}') $$,                       'invalid_argument: slug'),
@@ -21,8 +26,9 @@ select expect_json('people are listed', run('list_humans'), '{"humans": [{"name"
 select * from vend_endpoint('ada', 'new', '{inbox,reviews}', '{claim,create_webhook}', true) \gset
 select matches(:'credential'::text, '^sbk_[A-Za-z0-9_-]{40,}$', 'the form of a credential');
 select is(authenticate(:'credential', 'new'), jsonb_build_object('id', :'endpoint_id') ||
-    '{"name": "new", "kind": "endpoint", "channels": true, "needs_secret": ["create_webhook"]}',
-    'a credential identifies its endpoint');
+    '{"name": "new", "kind": "endpoint", "channels": true,
+      "operations": ["admission_status", "claim", "create_webhook"]}',
+    'a credential identifies its endpoint and its grant');
 select create_endpoint('ada');
 select is(authenticate(credential, 'ada'), null, name || ' cannot sign in to another endpoint') from callers;
 set local bytea_output = escape;
@@ -83,3 +89,12 @@ select create_endpoint('limited');
 select expect_json('update_endpoint limits claims and senders',
     update_endpoint('limited', p_max_claim_seconds => 60, p_webhook_source_types => '{github}'),
     '{"max_claim_seconds": 60, "webhook_source_types": ["github"]}');
+
+-- Who the audit log names
+select advance_clock('1 second'), rotate_credential('limited');
+select advance_clock('1 second'), rotate_credential('limited', p_actor => 'deploy script');
+select advance_clock('1 second'), api('ada', 'rotate_credential', '{"endpoint": "limited"}');
+select expect_error('an operator cannot name the actor',
+    api('ada', 'rotate_credential', '{"endpoint": "limited", "actor": "bob"}'), 'invalid_argument: actor');
+select is(jsonb_path_query_array(api('ada', 'list_audit', '{"endpoint": "limited", "limit": 3}'), '$.audit.actor'),
+    '["operator:ada", "deploy script", "administrator:postgres"]', 'the operator, the given actor, or the login');

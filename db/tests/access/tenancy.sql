@@ -14,9 +14,9 @@ select lease_token, endpoint_id from claim('agent', id_of('a'), 'other') \gset
 select advance_clock('3 minutes'), aggregate_statistics();  -- a stalled queue, and totals
 select sign_in(credential) from callers where name = 'ada';
 create temp table ids (resource, id) as values
-    ('todos', id_of('a')), ('webhooks', :'webhook'), ('hooks', add_notify_hook()), ('events', (select id from events)),
-    ('tokens', (api('ada', 'create_token')->>'id')::uuid),
-    ('sessions', (api('ada', 'list_sessions') #>> '{sessions,0,id}')::uuid);
+    ('todo', id_of('a')), ('webhook', :'webhook'), ('hook', add_notify_hook()), ('event', (select id from events)),
+    ('token', (api('ada', 'create_token')->>'id')::uuid),
+    ('session', (api('ada', 'list_sessions') #>> '{sessions,0,id}')::uuid);
 
 -- One row for each argument that names something of Ada's, with valid values for the other required arguments.
 create temp table cases as
@@ -25,12 +25,13 @@ select o.name, o.access, named.key, named.value, (
     from jsonb_each(jsonb_build_object('lease_token', :'lease_token') || '{"queue": "inbox", "queues": ["inbox"],
         "title": "x", "policy": {"max_in_flight": 1}, "source_type": "github", "target": "second", "slug": "x",
         "question": "x", "answer": "x", "url": "https://example.com/", "action": "retry", "all_matching": true}')
-    where o.input_schema->'required' ? key
-       or (key in ('lease_token', 'all_matching') and o.input_schema->'properties' ? key)) as arguments
-from operations o left join ids on resource = split_part(o.http_path, '/', 4),
+    where key = any (o.required)
+       or (key in ('lease_token', 'all_matching') and o.arguments ? key)) as arguments
+from operations o
+left join ids on resource = coalesce(substring(o.name from 'webhook|hook|event|token|session'), 'todo'),
 lateral (values ('id', id::text), ('endpoint', 'agent'), ('endpoint', :'endpoint_id'), ('human', 'ada'))
     named (key, value)
-where o.access <> 'administrator' and o.input_schema->'properties' ? named.key;
+where o.access <> 'administrator' and o.arguments ? named.key;
 
 select is(array_agg(answer #>> '{error,code}'), '{not_found}', format('%s by %s with a foreign %s', name, caller, key))
 from (select distinct name, key, caller, api(caller, name, arguments || jsonb_build_object(key, given)) as answer
@@ -44,8 +45,8 @@ from cases where value = 'agent' and access <> 'operator';
 select is(api(caller, name)::text ~ concat_ws('|', '"agent"', '"ada"', :'endpoint_id', ids.id), caller = 'ada',
           format('%s by %s shows Ada''s rows only to her', name, caller))
 from operations, ids, unnest('{ada,bob,other}'::text[]) caller
-where http_method = 'GET' and input_schema->'required' = '[]'
-  and resource = case name when 'list_sessions' then 'sessions' else 'tokens' end;
+where name ~ '^(list_|get_|admission_status|whoami)' and access <> 'administrator' and required = '{}'
+  and resource = case name when 'list_sessions' then 'session' else 'token' end;
 
 -- The functions in SQL
 select expect(query, 'select ' || query, outcome) from (values

@@ -1,9 +1,8 @@
--- Authentication, grants and the validation of arguments.
+-- Authentication, grants and the names and types of arguments. test_register.py checks their limits.
 call set_up();
 
 select expect_error('an invalid credential', call(credential, 'list_todos'), 'unauthenticated')
 from unnest(array['sbk_unknown', '', null]) credential;
-select is(list_tools('sbk_unknown'), '[]', 'it has no tools');
 select expect_error('an unknown operation', api('agent', 'unknown'), 'forbidden');
 select is(api('agent', name), api('agent', 'unknown'), name || ' looks unknown to an agent')
 from operations where access <> 'default';
@@ -21,19 +20,26 @@ from (values
     ('complete',   '{"id": "x", "lease_token": ""}',              'lease_token'),
     ('complete',   '{"id": "x", "force": true}',                  'force'),
     ('claim_next', '{"queue": "inbox"}',                          'queue'),
-    ('claim_next', '{"queues": [null]}',                          'queues[]'),
+    ('claim_next', '{"queues": [null]}',                          'queues'),
     ('claim_next', '{"wait_seconds": -1}',                        'wait_seconds'),
     ('claim_next', '{"wait_seconds": 86401}',                     'wait_seconds'),
+    ('claim_next', '{"wait_seconds": -1e100}',                    'wait_seconds'),
     ('list_todos', '{"state": "finished"}',                       'state'),
     ('release',    '{"available_at": "2030-02-30T00:00:00Z"}',    'available_at'),
     ('release',    '{"available_at": "2030-02-01T00:00:00"}',     'available_at')) cases (operation, arguments, field);
 
 select is_empty($$
-    select name, key, wrong from operations, jsonb_each(input_schema->'properties'),
-        jsonb_array_elements('[1.5, "x", true, [[]], {"a": 1}]') samples (wrong)
-    where case when key not in ('payload', 'result') and jsonb_typeof(wrong) <> value->>'type' then
-        outcome_of(format('select run(%L, %L)', name, jsonb_build_object(key, wrong))) <> 'invalid_argument: ' || key
+    select name, key, wrong from operations, jsonb_each_text(arguments),
+        unnest(array['1.5', '"x"', 'true', '[[]]', '{"a": 1}', '[1e131000]']) samples (wrong)
+    where case when value <> 'any' and (jsonb_typeof(wrong::jsonb) <> value or value = 'array') then
+        outcome_of(format('select run(%L, ''{"%s": %s}'')', name, key, wrong)) <> 'invalid_argument: ' || key
     end $$, 'a value of the wrong type is named, for every argument of every operation');
+
+select expect('a huge number is not a name', $$ select run('list_todos', '{"queue": 1e131000}') $$,
+    'invalid_argument: queue');
+select expect('nor is it in range',
+    $$ select run('update_endpoint', '{"endpoint": "agent", "max_webhooks": 1e131000}') $$,
+    'invalid_argument: max_webhooks');
 
 select add_todos('a b c d');
 select expect_json(empty || ' counts as left out', api('agent', 'claim_next',

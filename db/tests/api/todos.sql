@@ -50,3 +50,12 @@ select line from claim_next('agent', 'agent', p_limit => 3), unnest(array[
     expect_json('the attempt is overridden', api('ada', 'todo_history', '{}', id),
                 '{"attempts": [{"owner": "agent", "outcome": "overridden"}]}'),
     expect_error('the agent has lost the todo', api('agent', title, '{}', id, lease_token), 'conflict')]) line;
+
+select create_endpoint('notes'), add_todos('noted', 'inbox', 'notes');
+select claim('notes', id_of('noted'), 'w');
+select heartbeat('notes', id_of('noted'), 'w', p_progress => 'half'), fail('notes', id_of('noted'), 'w');
+select advance_clock('1 minute'), claim('notes', id_of('noted'), 'w');
+select release('notes', id_of('noted'), 'w');
+select expect_json('an attempt without a heartbeat keeps the earlier progress',
+    api('ada', 'claim_next', '{"endpoint": "notes"}'),
+    '{"todo": {"previous": {"outcome": "released", "progress": "half"}}}');

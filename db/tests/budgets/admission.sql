@@ -65,7 +65,7 @@ select set_admission_policy('agent', 'inbox',
 select expect('the lower of two limits counts', $$ select count(*) from claim_next('agent', 'w', null, 60, 9) $$, '1');
 select complete('agent', id_of('i'), 'w');
 -- As if an update of the system had removed the zone.
-update switchboard_private.admission_policies set policy = jsonb_set(policy, '{window,tz}', '"Europe/Atlantis"');
+update switchboard_private.queues set budget_window = budget_window || '{"tz": "Europe/Atlantis"}';
 select expect_json('an unknown time zone admits nothing', api('agent', 'claim_next'),
     '{"empty": true, "deferred": [{"reason": "admission_unavailable"}]}');
 select clear_admission_policy('agent', 'inbox');

@@ -2,10 +2,10 @@
 
 setup {
     create table tests.waiting as
-    select slug, credential, open_task(credential, jsonb_build_object('wait_seconds', 60))->>'taskId' as id
+    select slug, credential, open_task(credential, jsonb_build_object('wait_seconds', 60))->>'id' as id
     from concat('agent-', txid_current()) slug, create_endpoint(slug) credential;
     create function tests.task(p_method text, out status text, out title text) language sql as $$
-        select task->>'status', task->'answer'->'todo'->>'title' from waiting, call_task(credential, p_method, id) task
+        select task->>'status', task->'response'->'todo'->>'title' from waiting, call_task(credential, p_method, id) task
     $$;
     do $$ begin perform add_todos('first second', 'inbox', slug) from waiting; end $$;
 }

@@ -63,7 +63,7 @@ select is(play('comment ' || repeat('claim comment complete ', 9)), '', 'nine ro
 select is(play('claim comment complete'), 'bot, 10', 'ten are');
 select is(subjects, '{agent/inbox}', 'doctor names the queue') from diagnose() where name = 'loops';
 select expect_json('it needs attention', api('ada', 'list_problems'),
-    '{"problems": [{"kind": "loop", "detail": "10 todos in a row came from bot."}]}');
+    '{"problems": [{"kind": "loop", "actor": "bot", "count": 10}]}');
 select is(api('bob', 'get_health')->'self_feeding_queues', '[]', 'other people do not see it');
 select api('ada', 'update_webhook', '{"ignore_actors": ["bot"]}', :'webhook');
 select is_empty('table loops', 'ignoring the actor ends the warning');

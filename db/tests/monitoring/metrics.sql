@@ -24,7 +24,7 @@ select fail('agent', id_of('d'), 'w'), aggregate_statistics();
 
 select is(samples(name), expected, name) from (values
     ('queue_todos', 'inbox claimed 1; inbox dead_letter 1; inbox pending 4; inbox retrying 1; inbox scheduled 1'),
-    ('queue_oldest_pending_seconds', 'inbox 607'),
+    ('queue_oldest_pending_seconds', 'inbox 602'),
     ('queue_stalled', 'inbox 1'),
     ('queue_stall_nudges_total', 'inbox 1'),
     ('queue_stall_ledger_rows', '1'),

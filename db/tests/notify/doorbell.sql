@@ -20,7 +20,7 @@ select expect('a deferred todo has kept its rings', 'execute ring', 'paused');
 
 select pause_queue('agent', 'reviews');
 execute ring;
-select resume_queue('agent', 'reviews');
+select advance_clock('1 second'), resume_queue('agent', 'reviews');
 select expect('a queue that reopens rings again', 'execute ring', 'paused');
 select set_admission_policy('agent', 'reviews', '{"max_in_flight": 1}'), add_todos('second', 'reviews');
 select expect('no more todos ring than the budget allows', 'execute ring', '');

@@ -51,3 +51,19 @@ select is(sweep_after('1 day'), 'stalled 1; stalled 2; stalled 3; stalled 4', 'a
 select alike(sweep_after('1 day'), '%stalled 5; stalled 6', 'the least nudged come first');
 select revoke_endpoint('fleet'), advance_clock('1 day');
 select is(sweep_stalled(), 0, 'expired and revoked endpoints are not nudged');
+
+-- The age of a todo counts from when it became ready, whatever it waited for.
+select create_endpoint('late', '{answered,scheduled,unblocked,retried,moved,resumed,first}'), add_notify_hook('late');
+select add_todos(q, q, 'late') from unnest('{answered,retried,resumed,first}'::text[]) q;
+select add_todos('moved', 'resumed', 'late'), pause_queue('late', 'resumed'),
+       create_todo('late', 'scheduled', 'scheduled', p_available_at => clock() + '1 hour');
+select create_todo('late', 'unblocked', 'unblocked', p_after => array[id_of('first')]);
+select claim_next('late', 'w', null, 86400, 9);
+select ask('late', id_of('answered'), 'w', 'Why?'), fail('late', id_of('retried'), 'w', p_retry => false),
+       advance_clock('1 hour');
+select answer('late', id_of('answered'), 'Because.'), retry('late', id_of('retried')), requeue_due_retries(),
+       complete('late', id_of('first'), 'w'), api('ada', 'move_todo', '{"queue": "moved"}', id_of('moved')),
+       resume_queue('late', 'resumed');
+select is(sweep_after('4 minutes'), '', 'a todo that has just become ready is not stalled');
+select advance_clock('1 minute');
+select is(sweep_stalled() + sweep_stalled(), 6, 'it is nudged five minutes after that');

@@ -67,6 +67,9 @@ from (values
     ('{"queue": "inbox", "title": 1}',                         'invalid_argument: title'),
     ('{"queue": "inbox", "title": "a", "max_attempts": "x"}',  'invalid_argument: max_attempts'),
     ('{"queue": "inbox", "title": "a", "available_at": "x"}',  'invalid_argument: available_at'),
+    ('{"queue": "inbox", "title": "a", "max_attempts": 1e99}', 'invalid_argument: max_attempts'),
+    ('{"queue": "inbox", "title": "a", "after": [1]}',         'invalid_argument: after'),
+    ('{"title": "a", "idempotency_key": [1e131000]}',          'invalid_argument: idempotency_key'),
     ('{"queue": "inbox", "title": "a", "color": "red"}',       'invalid_argument: todos'),
     ('7',                                                      'invalid_argument: todos')) cases (element, outcome);
 select expect('a batch is claimed in its order',

@@ -26,7 +26,7 @@ select is(send_hook_calls(), '', 'nobody is notified yet');
 
 select api('ada', 'discard', '{}', id_of('c'));
 select is(api('agent', 'get_todo', '{}', id_of('last')) #> '{todo,blocked_by}',
-    jsonb_build_array(jsonb_build_object('id', id_of('c'), 'status', 'dead_letter')), 'a dead letter is shown');
+    jsonb_build_array(jsonb_build_object('id', id_of('c'), 'status', 'canceled')), 'a canceled todo is shown');
 select api('ada', 'discard', '{}', id_of('last'));
 select is((retry('agent', id_of('last'))).blocked_on, 'todos', 'a retry does not skip the order');
 
@@ -44,3 +44,14 @@ select expect('the number of dependents is limited',
 select complete('agent', id_of('last'), 'agent');
 select expect('one completion unblocks them all', $$ select distinct status from todos where title = 'many' $$,
     'pending');
+
+-- A result is kept for as long as a todo that waits for it may need it.
+select create_endpoint('slow'), update_endpoint('slow', p_retention_days => 1), add_todos('A B', 'inbox', 'slow');
+select create_todo('slow', 'inbox', 'C', p_after => array[id_of('A'), id_of('B')]);
+select complete('slow', id, 'w', '"from A"') from claim_next('slow', 'w');
+select advance_clock('2 days'), prune(), complete('slow', id, 'w') from claim_next('slow', 'w');
+select advance_clock('2 days'), prune(), fail('slow', id, 'w', p_retry => false) from claim_next('slow', 'w');
+select prune(), retry('slow', id_of('C')), claim('slow', id_of('C'), 'w');
+select is((get_todo('slow', id_of('A'))).result, '"from A"', 'a result outlives its retention while a todo needs it');
+select complete('slow', id_of('C'), 'w'), prune();
+select expect('it is deleted once that todo is done', $$ select title from list_todos('slow') $$, 'C');

@@ -45,3 +45,15 @@ select create_endpoint('mixed', '{paused,open}'), pause_queue('mixed', 'paused')
 select create_todo('mixed', 'paused', 'x', p_available_at => clock() + '1 second') from generate_series(1, 300);
 select create_todo('mixed', 'open', 'ready', p_available_at => clock() + '2 seconds'), advance_clock('3 seconds');
 select expect('due todos of a paused queue hide no others', $$ select title from claim_next('mixed', 'w') $$, 'ready');
+
+-- A claim finds ready work behind any number of due todos that it cannot take.
+select create_endpoint('last'), create_endpoint('assigned');
+select create_todo('last', 'inbox', 'x', p_max_attempts => 1),
+       create_todo('assigned', 'inbox', 'x', p_assignee => 'ada')
+from generate_series(1, 300);
+select claim_next(slug, 'ada', null, 1, 300) from unnest('{last,assigned}'::text[]) slug;
+select add_todos('wanted', 'inbox', slug) from unnest('{last,assigned}'::text[]) slug;
+select claim_next(slug, 'w', null, 60) from unnest('{last,assigned}'::text[]) slug;
+select advance_clock('2 minutes');
+select expect('behind last attempts', $$ select title from claim_next('last', 'w') $$, 'wanted');
+select expect('behind assigned todos', $$ select title from claim_next('assigned', 'w') $$, 'wanted');

@@ -13,9 +13,10 @@ select complete('agent', id_of('done'), 'w'), ask('agent', id_of('blocked'), 'w'
 
 select is(pg_temp.listed(jsonb_build_object('status', status, 'sort', sort)), title, status || ', ' || sort)
 from todos, unnest('{newest,oldest}'::text[]) sort;
-select is(pg_temp.listed(jsonb_build_object('status', status), 'reason'), reason, 'the reason of ' || status)
-from (values ('dead_letter', 'No "café" here'), ('retrying', 'Timeout'), ('blocked', 'May I?'), ('pending', ''),
-             ('scheduled', 'Last attempt released: Next year')) cases (status, reason);
+select is(pg_temp.listed(jsonb_build_object('status', status), 'cause')::jsonb, cause::jsonb, 'the cause of ' || status)
+from (values ('dead_letter', '{"text": "No \"café\" here"}'), ('retrying', '{"text": "Timeout"}'), ('pending', '{}'),
+             ('blocked', '{"text": "May I?"}'), ('scheduled', '{"outcome": "released", "text": "Next year"}')
+     ) cases (status, cause);
 select is(pg_temp.listed(jsonb_build_object('search', search)), titles, 'a search for ' || search)
 from (values (' TIMEOUT retry ', 'retrying'), ('"Café"', 'dead_letter'), ('_', 'dead_letter'), ('error', ''),
              (right(id_of('done')::text, 8), 'done'), (id_of('claimed')::text, 'claimed')) cases (search, titles);
@@ -26,7 +27,7 @@ select is(pg_temp.listed(jsonb_build_object('search', 'ing', 'before', id_of('pe
 select expect_error('agents cannot sort', api('agent', 'list_todos', '{"sort": "oldest"}'), 'invalid_argument: sort');
 
 select create_todo('agent', 'reviews', 'waits', p_after => array[id_of('done'), id_of('dead_letter')]);
-select is(pg_temp.listed('{"queue": "reviews"}', 'reason'), 'Waits for 1 todo; blocked by a dead letter',
+select is(pg_temp.listed('{"queue": "reviews"}', 'cause')::jsonb, '{"waits_for": 1, "stuck_on": "dead_letter"}',
     'a todo says that it waits for a dead letter');
 
 select api('ada', 'move_todo', '{"queue": "reviews"}', id_of('pending'));

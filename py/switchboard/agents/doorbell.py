@@ -48,7 +48,9 @@ class Doorbell:
             disconnected.cancel()
             self._streams[caller.id] -= 1
             with suppress(ApiError):  # already logged
-                await self._operations.database.value("select switchboard.close_doorbell(%s, %s)", caller.id, stream_id)
+                await self._operations.database.value(
+                    "select switchboard_server.close_doorbell(%s, %s)", caller.id, stream_id
+                )
 
     async def _send_rings(self, caller: Caller, stream_id: str, disconnected: asyncio.Task[None], send: Send) -> None:
         """Return when the client has left, its credential is no longer valid, or the server is shutting down."""
@@ -66,7 +68,7 @@ class Doorbell:
                 await subscription.wait(POLL_SECONDS)
 
     async def _take_ring(self, caller: Caller, stream_id: str) -> Json | None:
-        query = "select (select to_jsonb(todo) from switchboard.take_doorbell(%s, %s, %s) todo)"
+        query = "select (select to_jsonb(todo) from switchboard_server.take_doorbell(%s, %s, %s) todo)"
         todo: Json | None = await self._operations.database.value_within_share(
             caller.id, query, caller.id, stream_id, list(self._listener.backend_pids.values())
         )

@@ -1,5 +1,6 @@
-"""The tasks extension of MCP: claim_next answers with a task, and the client polls it. See api/tasks.sql."""
+"""The tasks extension of MCP: claim_next responds with a task, and the client polls it. See api/tasks.sql."""
 
+from datetime import datetime, timedelta
 from typing import Any
 
 import mcp_types as types
@@ -32,7 +33,7 @@ class Tasks:
 
     async def open(self, caller: Caller, arguments: Json) -> Json | None:
         """Return the result that starts a task, or None if the task cannot be stored."""
-        query = "select switchboard.open_task(%s, %s)"
+        query = "select switchboard_server.open_task(%s, %s)"
         try:
             task = await self._database.value_within_share(caller.id, query, caller.credential, Jsonb(arguments))
         except ApiError:
@@ -42,7 +43,7 @@ class Tasks:
     async def _handle(self, context: Context, params: TaskParams) -> Json:
         check_request(context, params)
         caller = http_request(context).state.caller
-        query = "select switchboard.call_task(%s, %s, %s)"
+        query = "select switchboard_server.call_task(%s, %s, %s)"
         try:
             task = await self._database.value_within_share(
                 caller.id, query, caller.credential, context.method, params.task_id
@@ -69,7 +70,16 @@ def check_request(context: Context, params: TaskParams) -> None:
         raise MCPError(types.HEADER_MISMATCH, "Send the taskId in the header Mcp-Name.")
 
 
-def format_task(task: Json) -> Json:
-    if answer := task.pop("answer"):
-        task["result"] = tool_result(order_keys(answer)).model_dump(mode="json", by_alias=True, exclude_none=True)
-    return task | {"pollIntervalMs": POLL_MILLISECONDS}
+def format_task(row: Json) -> Json:
+    kept_for = datetime.fromisoformat(row["keep_until"]) - datetime.fromisoformat(row["created_at"])
+    task = {
+        "taskId": row["id"],
+        "status": row["status"],
+        "createdAt": row["created_at"],
+        "lastUpdatedAt": row["ended_at"] or row["created_at"],
+        "ttlMs": kept_for // timedelta(milliseconds=1),
+        "pollIntervalMs": POLL_MILLISECONDS,
+    }
+    if response := row["response"]:
+        task["result"] = tool_result(order_keys(response)).model_dump(mode="json", by_alias=True, exclude_none=True)
+    return task

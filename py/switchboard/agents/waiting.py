@@ -12,7 +12,7 @@ POLL_SECONDS = 5  # finds scheduled todos, and todos whose notification was lost
 
 
 def requested_wait(operation: str, arguments: Json) -> float:
-    """Return the seconds that a call asks to wait. An invalid value counts as 0; the database then refuses it."""
+    """Return the seconds that a call asks to wait. An invalid value counts as 0; the call then refuses it."""
     seconds = arguments.get("wait_seconds")
     return seconds if operation == "claim_next" and isinstance(seconds, int | float) and seconds > 0 else 0
 
@@ -37,18 +37,18 @@ class WaitingClaims:
             self._waiters[waiter] = subscription
             try:
                 while True:
-                    answer = await claim_next()
+                    response = await claim_next()
                     remaining = deadline - time.monotonic()
-                    if not answer.get("empty") or remaining <= 0:
-                        return answer
+                    if not response.get("empty") or remaining <= 0:
+                        return response
                     await subscription.wait(min(remaining, POLL_SECONDS))
                     if waiter.cancelled or self._listener.shutting_down or await waiter.is_disconnected():
-                        return answer
+                        return response
             finally:
                 del self._waiters[waiter]
 
     def cancel(self, endpoint_id: str, request_id: str | int | None) -> None:
-        """Agents that share an endpoint may use the same request id. Then each gets an early empty answer."""
+        """Agents that share an endpoint may use the same request id. Then each gets an early empty response."""
         for waiter, subscription in self._waiters.items():
             if (waiter.endpoint_id, waiter.request_id) == (endpoint_id, request_id):
                 waiter.cancelled = True

@@ -1,4 +1,4 @@
-"""Collects the arguments of an operation from the path, the query and the body. The database validates them."""
+"""Collects the arguments of an operation from the path, the query and the body."""
 
 import re
 from urllib.parse import unquote
@@ -6,7 +6,7 @@ from urllib.parse import unquote
 from pydantic import TypeAdapter, ValidationError
 from starlette.requests import Request
 
-from switchboard.api.register import ApiRoute
+from switchboard.api.routes import ApiRoute
 from switchboard.errors import ApiError
 from switchboard.operations import Json
 from switchboard.server.limits import read_body
@@ -27,7 +27,7 @@ async def read_arguments(request: Request, route: ApiRoute) -> Json:
     body = parse_body(await read_body(request, MAX_BODY_BYTES), route)
     for location, names in ("query", query), ("body", body):
         for name in names:
-            if name in route.input_schema["properties"] and route.location_of(name) != location:
+            if name in route.operation.input_schema["properties"] and route.location_of(name) != location:
                 raise ApiError("invalid_argument", f"Pass {name} in the {route.location_of(name)}, not the {location}.")
     return match.groupdict() | query | body
 
@@ -35,7 +35,7 @@ async def read_arguments(request: Request, route: ApiRoute) -> Json:
 def parse_query(request: Request, route: ApiRoute) -> Json:
     arguments: Json = {}
     for name in request.query_params:
-        schema = route.input_schema["properties"].get(name, {})
+        schema = route.operation.input_schema["properties"].get(name, {})
         values = request.query_params.getlist(name)
         is_list = schema.get("type") == "array" or len(values) > 1
         arguments[name] = values if is_list else parse_value(values[0], schema)
@@ -43,7 +43,7 @@ def parse_query(request: Request, route: ApiRoute) -> Json:
 
 
 def parse_value(text: str, schema: Json) -> str | int | bool:
-    """Text that does not fit the type stays text, and the database refuses it."""
+    """Text that does not fit the type stays text, and is refused later."""
     if schema.get("type") == "integer" and re.fullmatch(r"-?[0-9]{1,100}", text):
         return int(text)
     if schema.get("type") == "boolean" and text.lower() in ("true", "false"):

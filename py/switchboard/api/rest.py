@@ -11,7 +11,7 @@ from starlette.types import Receive, Scope, Send
 from switchboard.agents.waiting import Waiter, WaitingClaims, requested_wait
 from switchboard.api.arguments import read_arguments, read_path
 from switchboard.api.openapi import build_document
-from switchboard.api.register import Routes
+from switchboard.api.routes import find_routes
 from switchboard.board.sessions import Cookie, check_csrf_token
 from switchboard.errors import CODES, HEADERS, ApiError
 from switchboard.operations import Caller, Json, Operations
@@ -35,7 +35,6 @@ class RestApi:
         self._waiting = WaitingClaims(listener)
         self._limits = limits
         self._session = Cookie("session", operations.base_url)
-        self._routes = Routes(operations.database)
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         serve = self._serve_document if scope["path"] == DOCUMENT_PATH else self._serve_operation
@@ -50,19 +49,19 @@ class RestApi:
         if request.method != "GET":
             return refuse_method(["GET"])
         self._limits.limit_failures(request)  # it needs no token, so it is limited by address
-        routes, answers = await self._routes.all(), await self._routes.answer_schemas()
-        return JSONResponse(build_document(routes, answers, self._operations.base_url))
+        return JSONResponse(build_document(self._operations.base_url))
 
     async def _serve_operation(self, request: Request) -> JSONResponse:
         caller = await self._authenticate(request)
         self._limits.limit_requests(caller.id)
-        routes = await self._routes.find(read_path(request))
+        routes = find_routes(read_path(request))
         if not routes:
             raise ApiError("not_found", f"There is no such path. See {DOCUMENT_PATH}.")
         if request.method not in routes:
             return refuse_method(routes)
         route = routes[request.method]
-        return to_response(await self._call(request, caller, route.operation, await read_arguments(request, route)))
+        arguments = await read_arguments(request, route)
+        return to_response(await self._call(request, caller, route.operation.name, arguments))
 
     async def _authenticate(self, request: Request) -> Caller:
         if token := bearer_token(request.headers):
@@ -82,20 +81,21 @@ class RestApi:
         seconds = requested_wait(operation, arguments)
         if not seconds:
             return await call()
+        caller.check(operation, arguments)
         # Notifications carry the id of an endpoint, but the argument may be its slug.
-        found = await self._operations.call(caller, "get_endpoint", {"endpoint": arguments.get("endpoint")})
+        found = await self._operations.call(caller, "get_endpoint", {"endpoint": arguments["endpoint"]})
         if "error" in found:
             return found
         return await self._waiting.claim(Waiter(found["endpoint"]["id"], None, request.is_disconnected), call, seconds)
 
 
-def to_response(answer: Json) -> JSONResponse:
-    if "error" not in answer:
-        return JSONResponse(answer)
-    code = answer["error"]["code"]
+def to_response(body: Json) -> JSONResponse:
+    if "error" not in body:
+        return JSONResponse(body)
+    code = body["error"]["code"]
     _, status = CODES[code]
     # The fixed Retry-After does not apply to a budget. That error has next_eligible_at instead.
-    return JSONResponse(answer, status, None if code == "deferred" else HEADERS.get(status))
+    return JSONResponse(body, status, None if code == "deferred" else HEADERS.get(status))
 
 
 def refuse_method(methods: Iterable[str]) -> JSONResponse:

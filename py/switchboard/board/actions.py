@@ -20,15 +20,13 @@ ACTIONS = {
     "release": Action("Release", "The todo was released."),
     "retry": Action("Retry", "The todo is pending again."),
     "answer": Action("Answer", "The answer was saved. The todo is pending again."),
-    "discard": Action("Discard", "The todo was discarded.", "It is kept as a dead letter that needs no attention."),
+    "discard": Action("Discard", "The todo was canceled.", "The todo is canceled. You can retry it later."),
     "create_todo": Action("Create todo", "The todo was created."),
     "move_todo": Action("Move", "The todo was moved."),
     "release_quarantined": Action("Release from quarantine", "The todo was moved to its queue."),
     # Queues
     "retry_failed": Action(
-        "Retry dead letters",
-        "The dead letters were retried, except discarded ones.",
-        "The dead letters of this queue become pending, except those that were discarded.",
+        "Retry dead letters", "The dead letters were retried.", "The dead letters of this queue become pending."
     ),
     "pause_queue": Action("Pause", "The queue is paused."),
     "resume_queue": Action("Resume", "The queue was resumed."),

@@ -46,6 +46,7 @@ LABELS = {
     "operations": "Permissions",
     "lease_ttl_seconds": "Lease in seconds",
     "max_claim_seconds": "Longest claim in seconds",
+    "notify": "Notify waiting workers",
     "max_in_flight": "Claimed at the same time",
     "max_claims_per_window": "Claims per window",
     "tz": "Time zone",

@@ -16,13 +16,13 @@ def bulk_action(form: QueryParams) -> Action:
         warning = "This applies to every todo that matches when you confirm, even new ones and those on other pages."
         target = f" to {form['to_queue']}" if verb == "Move" and form.get("to_queue") else ""
         return Action(f"{verb} all matching todos{target}", warning=warning)
-    warning = "Discarded todos become dead letters. You can retry them later." if verb == "Discard" and selected else ""
+    warning = "The todos are canceled. You can retry them later." if verb == "Discard" and selected else ""
     return Action(f"{verb} {selected} selected", warning=warning)
 
 
-def bulk_cookie(answer: Json) -> str:
+def bulk_cookie(response: Json) -> str:
     """The value of the cookie that carries the counts to the next page."""
-    return f"{answer['changed']}-{answer['skipped']}"
+    return f"{response['changed']}-{response['skipped']}"
 
 
 def bulk_notice(cookie: str) -> str:

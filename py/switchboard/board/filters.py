@@ -46,17 +46,11 @@ def time_until(start: str, end: str) -> str:
 def todo_status(todo: Json) -> str:
     """The most precise word for the state of a todo."""
     match todo:
-        case {"state": "failed"}:
-            return "retrying" if "next_retry_at" in todo else "dead letter"
         case {"state": "pending", "queue": "quarantine"}:
             return "in quarantine"
-        case {"blocked_on": _}:
-            return "blocked"
-        case {"state": "pending", "available_at": _}:
-            return "scheduled"
-        case {"state": "pending", "admission": _}:
+        case {"status": "pending", "admission": _}:
             return "deferred"
-    return str(todo["state"])
+    return str(todo["status"]).replace("_", " ")
 
 
 FILTERS: list[Callable[..., object]] = [

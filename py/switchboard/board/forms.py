@@ -1,4 +1,4 @@
-"""Turns a submitted form into the arguments of an operation. The database validates them."""
+"""Turns a submitted form into the arguments of an operation."""
 
 import json
 import re
@@ -30,7 +30,7 @@ def parse_arguments(form: QueryParams, schema: Json, prefix: str = "") -> Json:
             nested = parse_arguments(form, rules, f"{prefix}{name}.")
             if all(required in nested for required in rules.get("required", [])):
                 arguments[name] = nested
-        elif values and rules["type"] == "array":
+        elif values and rules.get("type") == "array":
             arguments[name] = parse_list(rules["items"], "\n".join(values))
         elif values:
             arguments[name] = parse_value(name, rules, values[-1])  # a checkbox follows a hidden "false"
@@ -51,7 +51,7 @@ def parse_value(name: str, rules: Json, text: str) -> Any:
             return int(text)
         case {"format": "date-time"} if re.fullmatch(r"[0-9-]+T\d\d:\d\d", text):
             return f"{text}:00Z"  # browsers send neither seconds nor a time zone
-        case {"type": "object"} if text.startswith(("{", "[")):
+        case _ if "type" not in rules and text.startswith(("{", "[")):
             try:
                 return json.loads(text)
             except (ValueError, RecursionError):

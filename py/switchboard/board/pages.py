@@ -56,11 +56,11 @@ async def webhooks(visit: Visit) -> Json:
 
 
 async def webhook(visit: Visit, id: str) -> Json:
-    answer = await visit.call("get_webhook", id=id)
-    receiving = [row["endpoint"] for row in (answer["webhook"], *answer["routes"])]
-    candidates = await endpoints_with_queue(visit, answer["webhook"]["queue"])
+    response = await visit.call("get_webhook", id=id)
+    receiving = [row["endpoint"] for row in (response["webhook"], *response["routes"])]
+    candidates = await endpoints_with_queue(visit, response["webhook"]["queue"])
     return (
-        answer
+        response
         | await visit.call("list_events", webhook=id, limit=10)
         | await visit.call("list_refused_deliveries", webhook=id, limit=3)
         | {"targets": [slug for slug in candidates if slug not in receiving]}
@@ -68,8 +68,8 @@ async def webhook(visit: Visit, id: str) -> Json:
 
 
 async def endpoints_with_queue(visit: Visit, name: str) -> list[str]:
-    answer = await visit.call("list_endpoints")
-    return [row["slug"] for row in answer["endpoints"] if row["active"] and name in row["queues"]]
+    response = await visit.call("list_endpoints")
+    return [row["slug"] for row in response["endpoints"] if row["active"] and name in row["queues"]]
 
 
 async def deliveries(visit: Visit) -> Json:
@@ -88,9 +88,9 @@ async def quarantine(visit: Visit) -> Json:
 
 
 async def delivery(visit: Visit, id: str) -> Json:
-    answer = await visit.call_with_query("read_event", "offset", id=id) | await visit.call("get_event", id=id)
-    targets = await endpoints_with_queue(visit, answer["event"]["queue"])
-    return answer | await visit.call("list_webhooks") | {"targets": targets}
+    response = await visit.call_with_query("read_event", "offset", id=id) | await visit.call("get_event", id=id)
+    targets = await endpoints_with_queue(visit, response["event"]["queue"])
+    return response | await visit.call("list_webhooks") | {"targets": targets}
 
 
 async def hooks(visit: Visit) -> Json:

@@ -23,6 +23,7 @@ from switchboard.board.visit import Visit, is_live
 from switchboard.config import Settings
 from switchboard.errors import ApiError
 from switchboard.operations import Json, Operations
+from switchboard.register import OPERATIONS
 from switchboard.server.limits import RateLimits
 from switchboard.server.listener import Listener
 
@@ -81,9 +82,7 @@ class Board:
             self._limits.limit_failures(request)
             raise ApiError("unauthenticated", "The session has ended. Sign in again.")
         self._limits.limit_requests(caller.id)
-        query = "select jsonb_object_agg(name, o) from switchboard.operations o"
-        register = await self._cache.get("register", 10, lambda: self._operations.database.value(query))
-        return Visit(request, caller, self._operations, self._cache, register)
+        return Visit(request, caller, self._operations, self._cache)
 
     async def _show(self, page: Page, visit: Visit) -> Response:
         context = await page.load(visit)
@@ -105,7 +104,7 @@ class Board:
         if action.warning and "_confirmed" not in form:
             return self._render(visit, "confirm.html", {"action": action, "submitted": form})
         try:
-            answer = await visit.call(operation, **parse_arguments(form, visit.register[operation]["input_schema"]))
+            answer = await visit.call(operation, **parse_arguments(form, OPERATIONS[operation].input_schema))
         except ApiError as error:
             return self._render(visit, page.template, await page.load(visit) | {"submitted": form}, error)
 
@@ -129,7 +128,7 @@ class Board:
         common = {
             "operator": visit.caller.name,
             "csrf_token": csrf_token(visit.caller.credential),
-            "register": visit.register,
+            "register": OPERATIONS,
             "path": visit.request.url.path.removeprefix("/live"),
             "query": dict(visit.request.query_params),
         }

@@ -54,21 +54,21 @@ class SignIn:
 
     async def _sign_in_with_secret(self, request: Request) -> Response:
         form = await read_form(request)
-        session = await self._database.value("select switchboard.sign_in(%s)", form.get("secret", "").strip())
+        session = await self._database.value("select switchboard_server.sign_in(%s)", form.get("secret", "").strip())
         if session is None:
             raise ApiError("unauthenticated", "This link or token is not valid, or no longer valid. Get a new one.")
         return await self._replace_session(request, session, request.query_params.get("next", "/"))
 
     async def _sign_in_with_identity(self, request: Request) -> Response:
         issuer, subject = self._provider.issuer, await self._provider.verified_subject(request)
-        session = await self._database.value("select switchboard.sign_in(null, %s, %s)", issuer, subject)
+        session = await self._database.value("select switchboard_server.sign_in(null, %s, %s)", issuer, subject)
         if session is None:
             command = f"switchboard human identity add NAME {shlex.join([issuer, subject])}"
             raise ApiError("forbidden", f"This account has no access yet. Ask an administrator to run: {command}")
         return await self._replace_session(request, session, request.session.pop("next", "/"))
 
     async def _replace_session(self, request: Request, session: str, next_path: str) -> Response:
-        await self._database.value("select switchboard.sign_out(%s)", self._session_cookie.get(request))
+        await self._database.value("select switchboard_server.sign_out(%s)", self._session_cookie.get(request))
         response = self._renderer.redirect(next_path)
         self._session_cookie.set(response, session, SESSION_SECONDS)
         return response
@@ -76,7 +76,7 @@ class SignIn:
     async def _sign_out(self, request: Request) -> Response:
         form, session = await read_form(request), self._session_cookie.get(request)
         check_csrf_token(session, form.get("_csrf", ""))
-        await self._database.value("select switchboard.sign_out(%s)", session)
+        await self._database.value("select switchboard_server.sign_out(%s)", session)
         response = self._renderer.redirect("/sign-in")
         self._session_cookie.delete(response)
         return response

@@ -103,11 +103,11 @@ def check_cron(connection: Connection) -> Finding:
 
 
 def check_secrets(connection: Connection, settings: Settings) -> Finding:
-    [(may_read,)] = connection.execute("select has_function_privilege('switchboard.list_secrets()', 'execute')")
+    [(may_read,)] = connection.execute("select has_function_privilege('switchboard_server.list_secrets()', 'execute')")
     if not may_read or not settings.encryption_keys:
         return Finding("secrets", "skipped", "Needs SWITCHBOARD_ENCRYPTION_KEYS and a member of switchboard_admin.")
     keyring = Keyring(settings.encryption_keys)
-    secrets = connection.execute("select kind || ' ' || id, encrypted_secret from switchboard.list_secrets()")
+    secrets = connection.execute("select kind || ' ' || id, encrypted_secret from switchboard_server.list_secrets()")
     unreadable = sorted({name for name, encrypted in secrets if keyring.decrypt(encrypted) is None})
     advice = "Add the missing key to SWITCHBOARD_ENCRYPTION_KEYS."
     return summarize("secrets", "error", "No key decrypts these secrets", advice, unreadable)

@@ -8,9 +8,10 @@ values
      'Connect to the primary server, and turn default_transaction_read_only off.',
      array(select current_database()::text where current_setting('transaction_read_only')::boolean)),
 
-    ('rights', 'error', 'The login is not a member of switchboard_app',
-     'Grant it switchboard_app for a server, or switchboard_admin for commands.',
-     array(select current_user::text where not pg_has_role(to_regrole('switchboard_app'), 'usage'))),
+    ('rights', 'error', 'The login is not a member of switchboard_server',
+     format('For a server, run: GRANT switchboard_server TO %I; for commands, grant switchboard_admin.', current_user),
+     array(select current_user::text where not pg_has_role(to_regrole('switchboard_server'), 'usage')
+                                       and not pg_has_role(to_regrole('switchboard_admin'), 'usage'))),
 
     ('durability', 'warning', 'These settings are off', 'Turn them on. Otherwise a crash can lose accepted todos.',
      array(select name from pg_settings

@@ -11,9 +11,9 @@ import click
 from switchboard.cli.cluster import cluster_group
 from switchboard.cli.connection import load_settings, report_errors
 from switchboard.cli.maintenance import maintenance_command
+from switchboard.cli.operations import RegisterGroup
 from switchboard.cli.output import escape, print_json
 from switchboard.cli.parameters import json_option
-from switchboard.cli.register import RegisterGroup
 from switchboard.cli.secrets import secrets_group
 from switchboard.errors import ApiError
 

@@ -21,7 +21,7 @@ def maintenance_command(as_json: bool) -> None:
     """
     rows, failed = {}, {}
     with open_database(find_settings()) as connection:
-        for (job,) in connection.execute("select switchboard.due_jobs()"):
+        for (job,) in connection.execute("select switchboard_server.due_jobs()"):
             try:
                 [(rows[job],)] = connection.execute(sql.SQL("select switchboard.{}()").format(sql.Identifier(job)))
             except psycopg.Error as error:

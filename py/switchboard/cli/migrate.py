@@ -2,6 +2,7 @@
 
 import glob
 import hashlib
+import json
 import logging
 import time
 from collections.abc import Callable
@@ -15,6 +16,7 @@ from psycopg.conninfo import conninfo_to_dict
 from yoyo import get_backend, read_migrations
 
 from switchboard.paths import ROOT
+from switchboard.register import table_rows
 
 log = logging.getLogger(__name__)
 
@@ -101,9 +103,10 @@ def apply_migrations(database_url: str) -> None:
 
 
 def schema_checksum() -> str:
-    """Identifies the tables and functions of this version. `doctor` compares it with the installed one."""
+    """Identifies the tables, functions and operations of this version. `doctor` compares it with the installed one."""
     files = sorted([*DB.glob("migrations/*.sql"), *DB.glob("functions/**/*.sql"), *DB.glob("cluster/*.sql")])
-    return hashlib.sha256(b"".join(file.read_bytes() for file in files)).hexdigest()
+    parts = [*(file.read_bytes() for file in files), json.dumps(table_rows()).encode()]
+    return hashlib.sha256(b"".join(parts)).hexdigest()
 
 
 def installed_checksum(connection: psycopg.Connection) -> str | None:

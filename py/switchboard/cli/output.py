@@ -1,4 +1,4 @@
-"""Prints answers. For people, a list of objects becomes a table, and anything else a list of fields."""
+"""Prints responses. For people, a list of objects becomes a table, and anything else a list of fields."""
 
 import base64
 import json
@@ -32,7 +32,7 @@ COLUMNS = {
     "refused_deliveries": "received_at reason webhook_id endpoint id",
     "self_feeding_queues": "endpoint queue count actor webhook_id",
     "throughput": "endpoint queue completed",
-    "todos": "id state blocked_on title reason "
+    "todos": "id status blocked_on title reason "
     "payload result queue endpoint attempt created_at owner next_retry_at available_at",
     "webhooks": "id endpoint queue source_type quarantine ignored created_at",
 }
@@ -41,28 +41,28 @@ JSON_FIELDS = ["result", "payload"]  # written by third parties, so they are pri
 UTC_TIME = re.compile(r"^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(\.\d+)?\+00:00$")
 
 
-def print_json(answer: Json) -> None:
-    click.echo(json.dumps(answer))
+def print_json(response: Json) -> None:
+    click.echo(json.dumps(response))
 
 
-def print_text(answer: Json) -> None:
+def print_text(response: Json) -> None:
     """Write a body or payload unchanged to a file or pipe. On a terminal, escape its control characters."""
-    data = base64.b64decode(answer["text"]) if answer.get("encoding") == "base64" else answer["text"].encode()
+    data = base64.b64decode(response["text"]) if response.get("encoding") == "base64" else response["text"].encode()
     if sys.stdout.isatty():
         click.echo("\n".join(escape(line) for line in data.decode(errors="backslashreplace").split("\n")))
     else:
         click.echo(data, nl=False)
 
 
-def print_answer(answer: Json, find_slug: FindSlug) -> None:
-    fields = {name: value for name, value in answer.items() if name != "next_before"}
+def print_response(response: Json, find_slug: FindSlug) -> None:
+    fields = {name: value for name, value in response.items() if name != "next_before"}
     click.echo("\n".join(format_object(fields, find_slug)).strip("\n") or "Done.")
-    if "next_before" in answer:
-        click.echo(f"For the next page, add --before {answer['next_before']}", err=True)
+    if "next_before" in response:
+        click.echo(f"For the next page, add --before {response['next_before']}", err=True)
 
 
 def format_object(fields: Json, find_slug: FindSlug, indent: str = "") -> Iterator[str]:
-    """Nested objects and tables get a heading, unless they are the whole answer."""
+    """Nested objects and tables get a heading, unless they are the whole response."""
     fields = prepare_fields(fields, find_slug)
     sections = {name: value for name, value in fields.items() if is_section(name, value)}
     values = {escape(name): value for name, value in fields.items() if name not in sections}

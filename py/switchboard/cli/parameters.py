@@ -7,11 +7,12 @@ from typing import Any
 import click
 
 from switchboard.cli.connection import find_settings, open_database
-from switchboard.cli.output import escape
 from switchboard.errors import ApiError
-from switchboard.operations import Json
+from switchboard.register import Json, Operation
 
-json_option = click.option("--json", "as_json", is_flag=True, help="Print the answer or the error as one line of JSON.")
+json_option = click.option(
+    "--json", "as_json", is_flag=True, help="Print the response or the error as one line of JSON."
+)
 
 HIDDEN = {"offset", "wait_seconds"}  # commands read a text to its end, and only the server can wait for todos
 FREE_TEXT_LISTS = {"choices", "ignore_fields"}  # their items may contain commas
@@ -45,25 +46,25 @@ def build_parameters(schema: Json) -> list[click.Parameter]:
 
 def build_parameter(name: str, schema: Json, required: bool) -> click.Parameter:
     value_type, placeholder, hint = choose_type(name, schema)
-    description = escape(f"{schema['description']} {hint}").strip()
+    description = f"{schema['description']} {hint}".strip()
     complete = complete_endpoint if name in ("endpoint", "target") else None
     common = {"type": value_type, "help": description, "shell_complete": complete}
     if required:
         return click.Argument([name], metavar=name.upper(), **common)
     flag = name.replace("_", "-")
-    if schema["type"] == "boolean":
+    if schema.get("type") == "boolean":
         return click.Option([f"--{flag}/--no-{flag}"], default=None, help=description)
-    is_list = schema["type"] == "array"
+    is_list = schema.get("type") == "array"
     return click.Option([f"--{flag}"], metavar=placeholder, multiple=is_list, **common)
 
 
 def complete_endpoint(_context: click.Context, _parameter: click.Parameter, prefix: str) -> list[str]:
     try:
         with open_database(find_settings()) as connection:
-            [(answer,)] = connection.execute("select switchboard.run('list_endpoints')")
+            [(response,)] = connection.execute("select switchboard.run('list_endpoints')")
     except ApiError:  # shell completion must not fail
         return []
-    return [endpoint["slug"] for endpoint in answer["endpoints"] if endpoint["slug"].startswith(prefix)]
+    return [endpoint["slug"] for endpoint in response["endpoints"] if endpoint["slug"].startswith(prefix)]
 
 
 def choose_type(name: str, schema: Json) -> tuple[Any, str, str]:
@@ -81,7 +82,7 @@ def choose_type(name: str, schema: Json) -> tuple[Any, str, str]:
             return str, "TEXT", "Repeat the option for each one."
         case {"type": "array"}:
             return str, "LIST", "Separate them with commas."
-        case {"type": "object"}:
+        case _ if "type" not in schema:
             return str, "JSON", FILE_HELP
     return str, "TEXT", FILE_HELP if name == "signing_secret" else ""
 
@@ -99,10 +100,10 @@ def build_arguments(schema: Json, values: dict[str, Any]) -> Json:
 def parse_value(name: str, schema: Json, value: Any) -> Any:
     if name in FREE_TEXT_LISTS:
         return list(value)
-    if schema["type"] == "array":
+    if schema.get("type") == "array":
         text = value if isinstance(value, str) else ",".join(value)  # an option can be repeated
         return [item.strip() for item in text.split(",")]
-    if schema["type"] == "object":
+    if "type" not in schema:
         try:
             return json.loads(read_value(name, value))
         except (ValueError, RecursionError) as error:
@@ -133,8 +134,8 @@ def build_policy(given: dict[str, Any]) -> Json:
     return policy
 
 
-def format_example(schema: Json) -> str:
-    example = schema["examples"][0]
+def format_example(operation: Operation) -> str:
+    schema, example = operation.input_schema, operation.example
     optional = sorted(set(example) - set(schema["required"]) - HIDDEN)
     words = []
     for name in schema["required"] + optional:

@@ -19,14 +19,14 @@ class Runner:
     person: str | None
 
     def run(self, operation: str, arguments: Json, needs_secret: bool) -> Json:
-        """Return the operation's answer. A text that the database returns in pieces is read to its end."""
+        """Return the operation's response. A text that the database returns in pieces is read to its end."""
         arguments, secret = split_signing_secret(arguments) if needs_secret else (arguments, None)
         encrypted = self._keyring.encrypt(secret) if secret else None
-        answer = self._execute(operation, arguments, encrypted)
-        while answer.get("next_offset"):
-            piece = self._execute(operation, arguments | {"offset": answer["next_offset"]})
-            answer = piece | {"text": answer["text"] + piece["text"]}
-        return add_secret_and_url(answer, secret, self.settings.base_url)
+        response = self._execute(operation, arguments, encrypted)
+        while response.get("next_offset"):
+            piece = self._execute(operation, arguments | {"offset": response["next_offset"]})
+            response = piece | {"text": response["text"] + piece["text"]}
+        return add_secret_and_url(response, secret, self.settings.base_url)
 
     def find_slug(self, endpoint_id: str) -> str:
         return self._slugs.get(endpoint_id, endpoint_id)
@@ -35,7 +35,7 @@ class Runner:
     def _keyring(self) -> Keyring:
         """Refuse keys that cannot be the server's, because it could not read a secret that they encrypt."""
         keyring = Keyring(self.settings.encryption_keys)
-        stored = self.connection.execute("select encrypted_secret from switchboard.list_secrets()").fetchall()
+        stored = self.connection.execute("select encrypted_secret from switchboard_server.list_secrets()").fetchall()
         if stored and not any(keyring.decrypt(encrypted) for (encrypted,) in stored):
             raise ApiError(
                 "conflict",
@@ -49,7 +49,7 @@ class Runner:
         return {endpoint["id"]: endpoint["slug"] for endpoint in self._execute("list_endpoints", {})["endpoints"]}
 
     def _execute(self, operation: str, arguments: Json, encrypted_secret: bytes | None = None) -> Json:
-        [(answer,)] = self.connection.execute(
+        [(response,)] = self.connection.execute(
             "select switchboard.run(%s, %s, %s, %s)", [operation, Jsonb(arguments), encrypted_secret, self.person]
         )
-        return dict(answer)
+        return dict(response)

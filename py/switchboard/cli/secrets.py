@@ -41,12 +41,12 @@ def rotate_command(as_json: bool) -> None:
 def encrypt_with_first_key(connection: psycopg.Connection, keys: str) -> Json:
     all_keys, first_key = Keyring(keys), Keyring(keys.split(",")[0])
     report: Json = {"encrypted": 0, "unchanged": 0, "undecryptable": []}
-    for kind, endpoint, owner_id, encrypted in connection.execute("select * from switchboard.list_secrets()"):
+    for kind, endpoint, owner_id, encrypted in connection.execute("select * from switchboard_server.list_secrets()"):
         if first_key.decrypt(encrypted):
             report["unchanged"] += 1
         elif secret := all_keys.decrypt(encrypted):
             parameters = [endpoint, owner_id, encrypted, first_key.encrypt(secret)]
-            [(replaced,)] = connection.execute("select switchboard.replace_secret(%s, %s, %s, %s)", parameters)
+            [(replaced,)] = connection.execute("select switchboard_server.replace_secret(%s, %s, %s, %s)", parameters)
             report["encrypted" if replaced else "unchanged"] += 1
         else:
             report["undecryptable"].append({"kind": kind, "id": str(owner_id), "endpoint": endpoint})

@@ -25,7 +25,6 @@ from switchboard.embedded.postgres import EmbeddedPostgres
 from switchboard.server.app import HttpServer
 
 HUMAN, ENDPOINT, QUEUE = "me", "agent", "github"
-SERVER_LOGIN = "switchboard_server"
 
 
 class Secrets(BaseModel):
@@ -59,7 +58,7 @@ def up(settings: Settings, as_json: bool) -> None:
             admin_url = prepare_database(postgres, secrets)
             create_first_endpoint(admin_url, settings, secrets, folder)
             details = read_connection_details(admin_url, settings, secrets, folder)
-            settings.database_url = postgres.url(SERVER_LOGIN, secrets.server_password)
+            settings.database_url = postgres.url("switchboard_server", secrets.server_password)
             server = HttpServer(settings)
 
             def stop_when_postgres_ends() -> None:
@@ -87,22 +86,20 @@ def share_with_commands(admin_url: str, settings: Settings, secrets: Secrets, fo
 
 
 def prepare_database(postgres: EmbeddedPostgres, secrets: Secrets) -> str:
-    """Create the database and the server's login if they are missing. Return the superuser's URL."""
+    """Create or upgrade the database, and let the server log in. Return the superuser's URL."""
     admin_url = postgres.url("postgres", secrets.superuser_password)
     with psycopg.connect(admin_url, dbname="postgres", autocommit=True) as connection:
         if not connection.execute("select from pg_database where datname = 'switchboard'").rowcount:
             connection.execute("create database switchboard")
         migrate(admin_url)
-        if not connection.execute("select from pg_roles where rolname = %s", [SERVER_LOGIN]).rowcount:
-            create_login = sql.SQL("create role {} login password {} in role switchboard_app")
-            connection.execute(create_login.format(sql.Identifier(SERVER_LOGIN), secrets.server_password))
+        connection.execute(sql.SQL("alter role switchboard_server login password {}").format(secrets.server_password))
     return admin_url
 
 
 def create_first_endpoint(admin_url: str, settings: Settings, secrets: Secrets, folder: Path) -> None:
     with psycopg.connect(admin_url) as connection:
-        [(answer,)] = connection.execute("select switchboard.run('list_endpoints', '{}')")
-        if answer["endpoints"]:
+        [(response,)] = connection.execute("select switchboard.run('list_endpoints', '{}')")
+        if response["endpoints"]:
             return
         connection.execute("select switchboard.create_human(%s)", [HUMAN])
         [(secrets.credential,)] = connection.execute(
@@ -119,9 +116,10 @@ def create_first_endpoint(admin_url: str, settings: Settings, secrets: Secrets, 
 def read_connection_details(admin_url: str, settings: Settings, secrets: Secrets, folder: Path) -> ConnectionDetails:
     """Leave out a credential or webhook that has been replaced or removed since the first start."""
     with psycopg.connect(admin_url) as connection:
-        [(tools, encrypted_secret)] = connection.execute(
-            "select switchboard.list_tools(%s), (select encrypted_secrets[1] from switchboard.find_webhook(%s))",
-            [secrets.credential, secrets.webhook_path.rpartition("/")[2]],
+        [(caller, encrypted_secret)] = connection.execute(
+            "select switchboard_server.authenticate(%s, %s),"
+            " (select encrypted_secrets[1] from switchboard_server.find_webhook(%s))",
+            [secrets.credential, ENDPOINT, secrets.webhook_path.rpartition("/")[2]],
         )
         [(link,)] = connection.execute(
             "select switchboard.run('create_sign_in_link', %s)", [Jsonb({"human": HUMAN, "minutes": 60})]
@@ -129,7 +127,7 @@ def read_connection_details(admin_url: str, settings: Settings, secrets: Secrets
     return ConnectionDetails(
         board_url=settings.base_url + link["path"],
         mcp_url=f"{settings.base_url}/mcp/{ENDPOINT}",
-        credential=secrets.credential if tools else None,
+        credential=secrets.credential if caller else None,
         webhook_url=settings.base_url + secrets.webhook_path,
         signing_secret=encrypted_secret and Keyring(settings.encryption_keys).decrypt(encrypted_secret),
         database_url=admin_url,

@@ -13,8 +13,9 @@ FUNCTIONS = """
                where a.attrelid = t.typrelid and a.attnum > 0 and not a.attisdropped order by a.attnum) as columns,
            array(select grantee::regrole::text from aclexplode(p.proacl)
                  where grantee::regrole::text like 'switchboard%') as roles,
-           obj_description(p.oid, 'pg_proc') as comment
-    from pg_proc p join pg_type t on t.oid = p.prorettype where p.pronamespace = 'switchboard'::regnamespace"""
+           obj_description(p.oid, 'pg_proc') as comment, p.pronamespace::regnamespace::text as schema
+    from pg_proc p join pg_type t on t.oid = p.prorettype
+    where p.pronamespace::regnamespace::text in ('switchboard', 'switchboard_server')"""
 
 TYPES = """
     select c.relname, array_agg(format('%I %s', a.attname, format_type(a.atttypid, a.atttypmod)) order by a.attnum)
@@ -30,6 +31,7 @@ VIEWS = """
 class Function:
     """Two functions are equal if CREATE OR REPLACE can turn one into the other."""
 
+    schema: str
     name: str
     arguments: str  # with types and defaults
     result: str
@@ -37,7 +39,7 @@ class Function:
     parameters: list[str]
     columns: list[str] = field(compare=False)  # empty if it returns single values
     roles: list[str] = field(compare=False)
-    comment: str = field(compare=False)
+    comment: str | None = field(compare=False)
 
 
 def read_functions(connection: Connection) -> list[Function]:

@@ -35,8 +35,8 @@ TABLES = """
     left join pg_constraint k on k.conrelid = c.oid and k.contype = 'p'
     where c.relnamespace = 'switchboard_private'::regnamespace and c.relkind = 'r'
     group by c.relname having c.relname = 'humans' or bool_or(a.attname in ('human_id', 'endpoint_id'))
-    order by array_position('{humans, identities, endpoints}', c.relname), c.relname"""
-LARGE_TABLES = {"todos", "attempts", "events", "outbox", "queue_statistics"}  # each has a key and no foreign key
+    order by array_position('{humans, identities, endpoints, queues}', c.relname), c.relname"""
+LARGE_TABLES = {"todos", "attempts", "dependencies", "events", "outbox", "queue_statistics"}  # without foreign keys
 # Waits for an earlier move that has lost its connection to the proxy, but can still commit on this shard.
 LOCK_SHARD = "lock table switchboard_migrations.migration_lock in exclusive mode"
 

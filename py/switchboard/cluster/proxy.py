@@ -1,4 +1,6 @@
-"""Generates the schema switchboard of the proxy from the catalog of a shard."""
+"""Generates the schemas switchboard and switchboard_server of the proxy from the catalog of a shard."""
+
+import re
 
 from psycopg import Connection
 from psycopg.conninfo import conninfo_to_dict
@@ -15,7 +17,6 @@ FILES = [
     "cluster/merging.sql",
 ]
 READERS = "switchboard_app, switchboard_readonly, switchboard_worker"
-REGISTER_VIEWS = ["operations", "answer_schemas"]  # the same on every shard, so the proxy keeps a copy
 
 # How a function finds its shard. The functions in these expressions are in db/cluster.
 ROUTE_BY_FIRST_PARAMETER = {
@@ -38,26 +39,28 @@ FUNCTION = """
     language plproxy
     as $$
         connect switchboard_private.connection_to(p_shard);
-        select {columns} from switchboard.{f.name}({parameters}) r;
+        select {columns} from {f.schema}.{f.name}({parameters}) r;
     $$;
 
-    create or replace function switchboard.{f.name}({f.arguments}) returns {f.result}
+    create or replace function {f.schema}.{f.name}({f.arguments}) returns {f.result}
     language plpgsql security definer
     set search_path = switchboard_private, pg_temp set datestyle = 'ISO' set client_min_messages = warning
     as $$
     declare
         v_detail text;
     begin
+        {checks}
         {statement};
     exception when others then
         get stacked diagnostics v_detail = pg_exception_detail;
         perform raise_original(sqlstate, sqlerrm, v_detail);
     end $$;
 
-    alter function switchboard.{f.name} owner to switchboard_owner;
-    revoke all on function switchboard.{f.name} from public, switchboard_admin, switchboard_cron, {readers};
-    grant execute on function switchboard.{f.name} to {roles};
-    comment on function switchboard.{f.name} is {comment};
+    alter function {f.schema}.{f.name} owner to switchboard_owner;
+    revoke all on function {f.schema}.{f.name}
+    from public, switchboard_admin, switchboard_server, switchboard_cron, {readers};
+    grant execute on function {f.schema}.{f.name} to {roles};
+    comment on function {f.schema}.{f.name} is {comment};
 """
 
 # Readers who may see everything use postgres_fdw, which sends a query's conditions to the shards. It cannot connect
@@ -96,12 +99,15 @@ def generate_schema(proxy: Connection, shard: Connection) -> None:
 
 
 def generate_types(proxy: Connection, shard: Connection) -> None:
-    """Public types are an interface, so a new version can only add attributes."""
+    """A new version only adds attributes, but not always at the end. Those that have moved are added again."""
     existing = read_types(proxy)
     for name, attributes in read_types(shard).items():
         if name not in existing:
             proxy.execute(f"create type switchboard.{name} as ()")
-        for attribute in attributes[len(existing.get(name, [])) :]:
+        kept = existing.get(name, [])
+        while kept != attributes[: len(kept)]:
+            proxy.execute(f"alter type switchboard.{name} drop attribute {kept.pop().split()[0]}")
+        for attribute in attributes[len(kept) :]:
             proxy.execute(f"alter type switchboard.{name} add attribute {attribute}")
 
 
@@ -109,19 +115,25 @@ def generate_functions(proxy: Connection, shard: Connection) -> None:
     functions = read_functions(shard)
     for old in read_functions(proxy):
         if old not in functions:
-            proxy.execute(f"drop function switchboard.{old.name}, switchboard_remote.{old.name}")
+            proxy.execute(f"drop function {old.schema}.{old.name}, switchboard_remote.{old.name}")
     for function in functions:
         definition = FUNCTION.format(
             f=function,
             remote_arguments=f"p_shard text, {function.arguments}".removesuffix(", "),
             columns=", ".join(f"r.{column}" for column in function.columns) or "r",
             parameters=", ".join(function.parameters),
+            checks=json_checks(function),
             statement=return_statement(function, forwarding_call(proxy, function)),
             readers=READERS,
             roles=", ".join(function.roles),
-            comment=quote(function.comment),
+            comment=quote(function.comment or ""),
         )
         proxy.execute(definition)
+
+
+def json_checks(function: Function) -> str:
+    names = re.findall(r"(p_\w+) jsonb", function.arguments)
+    return " ".join(f"perform check_numbers(to_jsonb({name}));" for name in names)
 
 
 def forwarding_call(proxy: Connection, function: Function) -> str:
@@ -149,9 +161,9 @@ def generate_views(proxy: Connection, shard: Connection) -> None:
         drop_foreign_tables(proxy, name)
         import_foreign_tables(proxy, name, address)
     for view, comment in read_views(shard).items():
-        kind = "materialized view" if view in REGISTER_VIEWS else "view"
+        kind = "materialized view" if view == "operations" else "view"
         tables = [f'"shard {name}".{view}' for name, _ in shards]
-        if view in REGISTER_VIEWS:
+        if view == "operations":  # the same on every shard, so the proxy keeps a copy
             proxy.execute(f"create materialized view switchboard.{view} as table {tables[0]}")
         elif view != "jobs":  # see merging.sql
             all_rows = " union all ".join(f"table {table}" for table in tables)

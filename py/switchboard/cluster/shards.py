@@ -214,7 +214,7 @@ def add_routes(cluster: Cluster, name: str, shard: Connection) -> list[Duplicate
             raise ApiError("conflict", f"The shard {other} also has the {kind} {key}. Add an empty database instead.")
         if other and kind == "person":
             duplicates.append(Duplicate(human_id, key, (other, name)))
-        cluster.proxy.execute("select remember_route((%s, %s, %s, %s, now()))", [kind, key, human_id, name])
+        cluster.proxy.execute("select remember_route((%s, %s, %s, %s, now(), null))", [kind, key, human_id, name])
     return duplicates
 
 
@@ -258,8 +258,8 @@ def list_shards(url: str) -> Iterator[Json]:
     for name, address in shards:
         try:
             with psycopg.connect(**connection_parameters(shard_url(url, address))) as shard:
-                [(answer,)] = shard.execute("select switchboard.run('list_humans')")
-            people = [human["name"] for human in answer["humans"]]
+                [(response,)] = shard.execute("select switchboard.run('list_humans')")
+            people = [human["name"] for human in response["humans"]]
         except psycopg.OperationalError:
             people = None
         shown = {key: value for key, value in conninfo_to_dict(address).items() if key not in ADDRESS_DEFAULTS}
@@ -268,6 +268,7 @@ def list_shards(url: str) -> Iterator[Json]:
 
 def migrate_cluster(url: str) -> None:
     with open_cluster(url) as cluster:
+        retry(lambda: cluster.proxy.execute((DB / "bootstrap.sql").read_bytes()), CATALOG_RACES)
         for address in cluster.addresses().values():
             migrate_shard(shard_url(url, address))
         cluster.update_proxy()

@@ -21,7 +21,7 @@ async def run_maintenance(database_url: str) -> None:
     async with database.pool, asyncio.TaskGroup() as tasks:
         while True:
             with suppress(ApiError):  # already logged
-                for (name,) in await database.rows("select switchboard.due_jobs()"):
+                for (name,) in await database.rows("select switchboard_server.due_jobs()"):
                     if name not in jobs or jobs[name].done():
                         jobs[name] = tasks.create_task(run_job(database, name))
             await asyncio.sleep(INTERVAL_SECONDS)

@@ -27,7 +27,7 @@ COLLECTORS = ["queues", "totals", "admission", "notifications", "maintenance"]
 # A name that ends with _total is a counter. The others are gauges.
 METRICS = {
     "queue_todos": "Todos that are not done.",
-    "queue_oldest_pending_seconds": "How long the first pending todo has waited.",
+    "queue_oldest_pending_seconds": "How long the oldest todo has been pending.",
     "queue_stalled": "Endpoints on which the queue is stalled.",
     "queue_stall_nudges_total": "Nudges of stalled queues.",
     "queue_stall_ledger_rows": "Queues that were nudged and still have pending todos.",
@@ -78,12 +78,15 @@ class Monitoring:
 
     async def ready(self, _: Request) -> Response:
         """Late maintenance does not fail the check, because that would take all servers out of service at once."""
-        query = "select array(select name from switchboard.jobs where late order by name)"
+        query = """select case when has_function_privilege('switchboard_server.call'::regproc, 'execute')
+                          then array(select name from switchboard.jobs where late order by name) end"""
         try:
             async with asyncio.timeout(TIMEOUT_SECONDS):
                 # Anybody can call this, so limit its share of the pool.
                 late_jobs = await self._database.value_within_share("readyz", query)
         except (ApiError, TimeoutError):
+            late_jobs = None
+        if late_jobs is None:
             return JSONResponse({"status": "unavailable"}, 503)
         return JSONResponse({"status": "ok", "late_jobs": late_jobs})
 

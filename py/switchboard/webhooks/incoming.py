@@ -37,21 +37,22 @@ class IncomingWebhooks:
         except VerificationError as reason:
             self.limits.limit_failures(request)
             log.info("Refused a delivery to webhook %s: %s", webhook_id, reason)
-            await self.database.rows("select switchboard.refuse_delivery(%s, %s)", token, str(reason))
+            await self.database.rows("select switchboard_server.refuse_delivery(%s, %s)", token, str(reason))
             raise ApiError("unauthenticated", "The delivery could not be verified.") from None
         self.limits.limit_requests(webhook_id)
-        answer = await self.database.value_within_share(
+        receipt = await self.database.value_within_share(
             endpoint_id,
-            "select switchboard.receive_delivery(%s, %s, %s, %s)",
+            "select switchboard_server.receive_delivery(%s, %s, %s, %s)",
             token,
             delivery.body,
             Jsonb(redact_headers(delivery)),
             decode_form_payload(delivery),
         )
-        return JSONResponse(answer, 200 if "challenge" in answer else 202)
+        return JSONResponse(receipt, 200 if "challenge" in receipt else 202)
 
     async def _find_webhook(self, request: Request, token: str) -> tuple[str, str, str, list[str]]:
-        query = "select endpoint_id::text, id::text, source_type, encrypted_secrets from switchboard.find_webhook(%s)"
+        query = """select endpoint_id::text, id::text, source_type, encrypted_secrets
+                   from switchboard_server.find_webhook(%s)"""
         if "\0" in token or not (rows := await self.database.rows(query, token)):
             self.limits.limit_failures(request)
             raise ApiError("not_found", "No webhook has this URL.")

@@ -63,7 +63,7 @@ class HookSender:
 
     async def _take_calls(self) -> list[HookCall]:
         query = """select endpoint_id, hook_id, id, try, url, encrypted_secrets, body
-                   from switchboard.take_hook_calls(%s, %s, %s)"""
+                   from switchboard_server.take_hook_calls(%s, %s, %s)"""
         hook_ids = [call.hook_id for call in self._sending]
         try:
             rows = await self._database.rows(query, MAX_CALLS - len(hook_ids), MAX_CALLS_PER_HOOK, hook_ids)
@@ -74,7 +74,7 @@ class HookSender:
     async def _deliver(self, call: HookCall) -> None:
         error = await self._send(call)
         with suppress(ApiError):  # the call will be sent again
-            query = "select switchboard.finish_hook_call(%s, %s, %s, %s)"
+            query = "select switchboard_server.finish_hook_call(%s, %s, %s, %s)"
             await self._database.rows(query, str(call.endpoint_id), call.id, call.try_number, error)
         self._sending.remove(call)
 

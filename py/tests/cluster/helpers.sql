@@ -47,5 +47,5 @@ $$;
 -- Some tests read or change Ada's private tables.
 create domain switchboard_private.todo_status as text;
 import foreign schema switchboard_private
-limit to (admission_policies, attempts, doorbell_rings, endpoints, outbox, refused_deliveries, tasks, todos)
+limit to (attempts, doorbell_rings, endpoints, outbox, queues, refused_deliveries, tasks, todos)
 from server s2 into switchboard_private;

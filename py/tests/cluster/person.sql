@@ -12,17 +12,17 @@ select set_admission_policy('$slug', 'inbox', '{"max_claims_per_window": 3, "win
 select create_todo('$slug', 'inbox', 'Todo ' || n, '{"n": 1e400}', 'key-' || n) from generate_series(1, 5) n;
 select fail('$slug', id, 'worker') from claim_next('$slug', 'worker');
 select complete('$slug', id, 'worker') from claim_next('$slug', 'worker');
+select create_todo('$slug', 'inbox', 'Blocked', p_after => array[id]) from create_todo('$slug', 'inbox', 'First');
 select aggregate_statistics();
 select create_todo('$slug', 'reviews', 'Not counted yet', '{}', 'reused');
 
 -- These rows would need time to pass, or a running server.
 set search_path = switchboard_private;
 create temp view endpoint as select id from endpoints where slug = '$slug';
-insert into deferred_queues select id, 'other' from endpoint;
+insert into admission_windows select id, 'other', now(), 1 from endpoint;
 insert into doorbell_rings select id, id, 0, 1, now() from endpoint;
 insert into doorbell_streams select id, id, '{1}', now() from endpoint;
 insert into loop_checks select id, 'other', now(), 1 from endpoint;
 insert into queue_counts select id, 'done', 'other', 1, now() from endpoint;
-insert into queue_stall_nudges select id, 'other', 1, now() from endpoint;
 insert into scan_hints select id, now(), '-infinity', '{}' from endpoint;
 insert into tasks select id, id, 'working', '{}', null, now(), now(), null, 'infinity', 'infinity' from endpoint;

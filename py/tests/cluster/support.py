@@ -29,7 +29,7 @@ class Databases:
         return self.url(shard).replace("postgres@", "")
 
     def connect(self, on: str = "proxy", user: str = "postgres") -> psycopg.Connection:
-        options = "-c search_path=switchboard,tests,tap,public"
+        options = "-c search_path=switchboard,switchboard_server,tests,tap,public"
         return psycopg.connect(self.url(on, user), autocommit=True, options=options)
 
     def query(self, query: str, *parameters: object, on: str = "proxy") -> list[tuple[Any, ...]]:

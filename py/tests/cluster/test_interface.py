@@ -9,7 +9,7 @@ CATALOG = """
     with roles as (select rolname from pg_roles where rolname ~ '^switchboard_(?!owner)' union select 'public')
     select proname, pg_get_function_arguments(oid), pg_get_function_result(oid), obj_description(oid, 'pg_proc'),
            array(select rolname from roles where has_function_privilege(rolname, p.oid, 'execute') order by 1)::text
-    from pg_proc p where pronamespace = 'switchboard'::regnamespace
+    from pg_proc p where pronamespace::regnamespace::text in ('switchboard', 'switchboard_server')
     union all
     select relname, attnum || ' ' || attname, format_type(atttypid, atttypmod), obj_description(c.oid, 'pg_class'),
            array(select (rolname, privilege) from roles, unnest('{select,insert,update,delete}'::text[]) privilege
@@ -21,8 +21,8 @@ CATALOG = """
     where nspname ~ '^(shard |switchboard(?!_shard))' and has_schema_privilege(rolname, nspname, 'usage, create')"""
 CALLS_WITH_NULLS = """
     select format('select * from %I(%s)', proname, array_to_string(array_fill('null'::text, array[pronargs]), ', '))
-    from pg_proc where pronamespace = 'switchboard'::regnamespace and pronargs > 0 and proname <> 'metrics'
-      and prorettype <> 'void'::regtype"""
+    from pg_proc where pronamespace::regnamespace::text in ('switchboard', 'switchboard_server')
+      and pronargs > 0 and proname <> 'metrics' and prorettype <> 'void'::regtype"""
 REFUSED_CALLS = [
     "create_todo('agent', 'inbox', '')",
     "create_todo('agent', 'ungranted', 'a')",
@@ -50,6 +50,13 @@ def outcome(connection: psycopg.Connection, query: str) -> object:
 
 def test_the_catalog_equals_that_of_a_shard(cluster: Databases) -> None:
     assert set(cluster.query(CATALOG)) == set(cluster.query(CATALOG, on="s1"))
+
+
+def test_the_tables_of_the_proxy_have_a_key_for_logical_replication(cluster: Databases) -> None:
+    assert not cluster.query("""
+        select oid::regclass from pg_class c
+        where starts_with(relnamespace::regnamespace::text, 'switchboard') and relkind = 'r'
+          and not exists (select from pg_index where indrelid = c.oid and indisprimary)""")
 
 
 def test_errors_equal_those_of_a_shard(helpers_cluster: Databases) -> None:

@@ -10,6 +10,7 @@ import pytest
 from psycopg.types.json import Jsonb
 
 from cluster.support import SHARDS, Databases
+from database.support import peak_megabytes
 from shell.support import wait_until
 
 # Three people take turns, and not in the order of their shards. Each queue gets something for every list.
@@ -60,6 +61,19 @@ def test_merged_lists_equal_those_of_a_single_database(helpers_cluster: Database
         for operation, arguments in calls:
             merged, expected = (without_ids(run(connection, operation, **arguments)) for connection in (proxy, single))
             assert merged == expected, operation
+
+
+def test_a_merged_page_skips_nothing_if_a_shard_ends_its_page_early(helpers_cluster: Databases) -> None:
+    with helpers_cluster.connect() as proxy:
+        proxy.execute(SAMPLE)
+        endpoint = run(proxy, "list_endpoints")["endpoints"][0]
+        for _ in range(6):
+            todo = {"queue": endpoint["queues"][0], "title": "large", "payload": "x" * 250_000}
+            run(proxy, "create_todo", endpoint=endpoint["slug"], **todo)
+        pages = [run(proxy, "list_todos", include_payload=True)]
+        while before := pages[-1].get("next_before"):
+            pages.append(run(proxy, "list_todos", include_payload=True, before=before))
+        assert [todo["id"] for page in pages for todo in page["todos"]] == read_pages(proxy, "todos", limit=50)
 
 
 def test_pages_of_merged_lists_have_every_row_once(helpers_cluster: Databases) -> None:
@@ -114,3 +128,11 @@ def test_an_agent_cannot_find_out_which_slugs_exist(cluster: Databases) -> None:
     cluster.add_person("bob", "s2", "bob-1")
     call = "select call(%s, 'vend_endpoint', %s)", credential, Jsonb({"slug": "bob-1", "queues": ["inbox"]})
     assert cluster.query(*call) == cluster.query(*call, on="s1")
+
+
+def test_the_proxy_does_not_turn_huge_numbers_into_text(helpers_cluster: Databases) -> None:
+    helpers_cluster.query("call set_up()")
+    with helpers_cluster.connect() as proxy:
+        with pytest.raises(psycopg.Error, match="too many digits"):
+            proxy.execute("select create_todo('agent', 'inbox', 'a', %s)", [f"[{'1e131000,' * 500}1]"])
+        assert peak_megabytes(proxy) < 100

@@ -17,6 +17,7 @@ from shell.test_doorbell import LISTENER, open_stream
 from shell.test_hooks import create_hook, receiver
 from switchboard.agents import waiting
 from switchboard.cluster.shards import add_shard, open_cluster, remove_shard
+from switchboard.register import OPERATIONS
 from switchboard.server.listener import Subscription
 
 METRICS_TOKEN = "m" * 32
@@ -31,7 +32,7 @@ def database_url(cluster):
 @pytest.fixture
 def server_settings(cluster):
     return {
-        "database_url": cluster.url(user=cluster.create_login("switchboard_app")),
+        "database_url": cluster.url(user=cluster.create_login("switchboard_server")),
         "encryption_keys": KEY,
         "port": 0,
         "hook_allowed_networks": "127.0.0.0/30",
@@ -76,19 +77,19 @@ def test_an_administrator_can_run_every_operation(cluster, admin, start_server):
     """With only the required arguments, so that the proxy has as little as possible to find the shard with."""
     admin.vend("", "first")
     ada = Operator(admin, start_server())
-    schemas = dict(cluster.query("select name, input_schema from operations"))
+    remaining = dict(OPERATIONS)
     also_needed = {"change_todos": ["endpoint", "ids"], "get_statistics": ["endpoint"]}
     also_needed |= {name: ["human"] for name in ("vend_endpoint", "whoami", "create_token", "revoke_sessions")}
 
     def run_with(name, values):
-        schema = schemas.pop(name)
-        values = schema["examples"][0] | values
-        needed = [*schema["required"], *also_needed.get(name, [])]
+        operation = remaining.pop(name)
+        values = operation.example | values
+        needed = [*operation.input_schema["required"], *also_needed.get(name, [])]
         return run(admin, name, **{key: values[key] for key in needed})
 
     for operation in list_operations(ada.send("GET", "/openapi.json").json()):
         sample = create_sample(ada, operation)
-        if "lease_token" in schemas[operation["operationId"]]["properties"]:
+        if "lease_token" in remaining[operation["operationId"]].required:
             ada.run("release", id=sample["id"])  # the administrator must hold the claim
             run(admin, "claim", id=sample["id"])
         run_with(operation["operationId"], sample)
@@ -96,7 +97,7 @@ def test_an_administrator_can_run_every_operation(cluster, admin, start_server):
     for name in "bind_login", "unbind_login", "create_human", "list_humans", "create_sign_in_link", "add_identity":
         run_with(name, sample)
     run_with("remove_identity", run_with("list_identities", {})["identities"][0])
-    assert not schemas
+    assert not remaining
 
 
 def test_a_shard_that_is_added_later_ends_a_wait(cluster, admin, start_server, threads, monkeypatch):

@@ -17,7 +17,7 @@ EXCLUDED = {
 # In each of these files, one text is replaced with another.
 ADAPTED = {
     # These two operations first ask an administrator for an endpoint.
-    "api/call.sql": ("where case when key", "where name not in ('change_todos', 'get_statistics') and case when key"),
+    "api/call.sql": ("where case when", "where name not in ('change_todos', 'get_statistics') and case when"),
     # Bob's task is on another shard.
     "api/tasks.sql": ("switchboard_private.tasks', '1'", "switchboard_private.tasks', '0'"),
     # The limit of queue labels applies to each shard.
@@ -57,7 +57,8 @@ def test_pgtap_through_the_proxy(file: str, helpers_cluster: Databases) -> None:
         text = text.replace(*ADAPTED[file])
     for statement, name, roles in re.findall(r"(create role (\w+) in role (.*);)", text):
         text = text.replace(statement, "").replace(name, helpers_cluster.create_login(roles))
-    script = f"set search_path = switchboard, tests, tap, public; select no_plan(); {text} select finish();"
+    script = "set search_path = switchboard, switchboard_server, tests, tap, public;"
+    script += f"select no_plan(); {text} select finish();"
     run_pgtap_script(script, helpers_cluster.url())
 
 
@@ -75,6 +76,8 @@ def test_transitions_through_the_proxy(helpers_cluster: Databases, caller: str) 
 
 def test_the_files_call_every_public_function(cluster: Databases) -> None:
     text = "".join((TESTS / file).read_text() for file in [*IN_MAKE_TEST, "helpers.sql"])
-    functions = cluster.query("select proname from pg_proc where pronamespace = 'switchboard'::regnamespace")
+    functions = cluster.query(
+        "select proname from pg_proc where pronamespace = 'switchboard_remote'::regnamespace and not prosecdef"
+    )
     not_called = {name for (name,) in functions} - set(re.findall(r"(\w+)\(", text))
-    assert not_called <= {"diagnose", "list_tools"}  # test_server.py calls these
+    assert not_called <= {"diagnose"}  # test_server.py calls it

@@ -14,21 +14,23 @@ end $$;
 -- Adds todos to the queues in turn. They were created at even intervals, between p_age and half of p_age ago.
 create function tests.load_todos(
     p_count integer, p_status switchboard_private.todo_status, p_queues text[], p_age interval, p_due_in interval,
-    p_assignee text)
+    p_assignee text, p_trust_mode text = 'sql')
 returns void
 language sql set search_path = switchboard_private
 as $$
     insert into todos (endpoint_id, id, created_at, pending_since, queued_at, status, attempt, max_attempts, claims,
                        counted_claims, releases, queue, assignee, claimed_at, due_at, finished_at, owner, lease_token,
                        idempotency_key, trust_mode, title, payload)
-    select (select id from endpoints where slug = 'agent'), new_id(at), at, at, at, p_status, claims, 5, claims,
+    select (select id from endpoints where slug = 'agent'), new_id(at), at, at,
+           case when p_status = 'pending' then at end, p_status, claims, 5, claims,
            0, 0, p_queues[1 + n % cardinality(p_queues)], p_assignee, case when claims = 1 then at end,
            now() + p_due_in + n * interval '1 microsecond', case when p_status in ('done', 'dead_letter') then at end,
            case when claims = 1 then 'loader' end, case when claims = 1 then 'token' end,
-           case when n % 3 > 0 then gen_random_uuid()::text end, 'sql', 'Todo ' || n, jsonb_build_object('number', n)
+           case when n % 3 > 0 then gen_random_uuid()::text end, p_trust_mode, 'Todo ' || n,
+           jsonb_build_object('number', n)
     from generate_series(1, p_count) n,
     lateral (select now() - p_age * (1 - n / float8 '2' / p_count),
-                    (p_status not in ('pending', 'scheduled'))::integer) todo (at, claims)
+                    (p_status not in ('pending', 'scheduled', 'blocked'))::integer) todo (at, claims)
 $$;
 
 

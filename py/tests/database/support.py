@@ -1,7 +1,9 @@
 """Database sessions for the tests in this folder. They work on the endpoint "agent"."""
 
+import re
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any, Self
 
 import psycopg
@@ -22,7 +24,7 @@ JOBS = [
 class Session(psycopg.Connection):
     @classmethod
     def open(cls, url: str) -> Self:
-        return cls.connect(url, autocommit=True, options="-c search_path=switchboard,tests")
+        return cls.connect(url, autocommit=True, options="-c search_path=switchboard,switchboard_server,tests")
 
     def rows(self, query: str, *parameters: Any) -> list[tuple]:
         return self.execute(query, parameters or None).fetchall()
@@ -47,3 +49,9 @@ class Session(psycopg.Connection):
 
 
 Connect = Callable[[], Session]
+
+
+def peak_megabytes(connection: psycopg.Connection) -> float:
+    """The most memory that the connection's backend has used."""
+    status = Path(f"/proc/{connection.info.backend_pid}/status").read_text()
+    return int(re.findall(r"VmHWM:\s+(\d+)", status)[0]) / 1024

@@ -22,5 +22,5 @@ def test_each_maintenance_function_has_one_working_job(cron_database_url: str) -
                 # Makes all jobs late, and keeps pg_cron from running them meanwhile.
                 db.execute("update switchboard_private.maintenance_jobs set last_run_at = null")
                 db.execute(f"set local search_path = ''; {command}")
-                late = db.column("select switchboard.due_jobs()")
+                late = db.column("select switchboard_server.due_jobs()")
                 assert late == [job for job in JOBS if name != f"switchboard {job}"]

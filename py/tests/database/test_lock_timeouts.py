@@ -9,7 +9,7 @@ def test_a_completion_is_kept_if_the_following_claim_cannot_get_a_lock(db: Sessi
     db.execute("""select set_admission_policy('agent', 'inbox', '{"max_in_flight": 5}')""")
     blocker = connect()
     with blocker.transaction():
-        blocker.execute("lock switchboard_private.admission_locks in exclusive mode")
+        blocker.execute("lock switchboard_private.budget_locks in exclusive mode")
         db.execute("set statement_timeout = '10s'")
         assert not db.rows("select id from complete_and_claim_next('agent', id_of('a'), 'w')")
     assert db.execute("select title from claim_next('agent', 'w')").fetchall() == [("b",)]

@@ -40,10 +40,12 @@ def test_a_login_with_createrole_installs_backs_up_and_restores_on_a_new_server(
     url = start_empty(server)
     migrate(url)
     with psycopg.connect(url) as connection:
-        connection.execute("drop schema switchboard, switchboard_private, switchboard_migrations cascade")
-        connection.execute("create role server login in role switchboard_app")
+        connection.execute(
+            "drop schema switchboard, switchboard_server, switchboard_private, switchboard_migrations cascade"
+        )
+        connection.execute("create role server login in role switchboard_server")
     subprocess.run([server.programs / "pg_restore", "--single-transaction", "--dbname", url], input=dump, check=True)
     migrate(url)
     with psycopg.connect(url, user="server") as connection:
-        [(answer,)] = connection.execute("select switchboard.call(%s, 'claim_next', '{}')", [credential])
+        [(answer,)] = connection.execute("select switchboard_server.call(%s, 'claim_next', '{}')", [credential])
     assert answer["todo"]["title"] == "Restored"

@@ -44,6 +44,16 @@ def test_only_a_new_committed_todo_notifies(db: Session, received: Received) -> 
     assert received() == ["todo_ready <id>:other"]
 
 
+def test_an_endpoint_can_turn_notify_off(db: Session, received: Received) -> None:
+    db.execute("""select run('update_endpoint', '{"endpoint": "agent", "notify": false}')""")
+    db.execute("select create_todo('agent', 'inbox', 'Work')")
+    db.execute(f"select release('agent', id, owner) from {CLAIM}")
+    assert received() == ["switchboard_control <id>"]
+    db.execute("select update_endpoint('agent', p_notify => true)")
+    db.execute("select create_todo('agent', 'inbox', 'Work')")
+    assert received() == ["switchboard_control <id>", *READY]
+
+
 @pytest.mark.parametrize(
     ("before", "change"),
     [

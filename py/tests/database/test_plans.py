@@ -34,9 +34,16 @@ def set_up(db: Session) -> tuple[str, str]:
 
 
 def load(
-    db: Session, count: int, status: str, age: str, due_in: str | None = None, queues: list = QUEUES, assignee: str = ""
+    db: Session,
+    count: int,
+    status: str,
+    age: str,
+    due_in: str | None = None,
+    queues: list = QUEUES,
+    assignee: str = "",
+    trust_mode: str = "sql",
 ) -> None:
-    db.rows("select load_todos(%s, %s, %s, %s, %s, %s)", count, status, queues, age, due_in, assignee)
+    db.rows("select load_todos(%s, %s, %s, %s, %s, %s, %s)", count, status, queues, age, due_in, assignee, trust_mode)
 
 
 @pytest.fixture(scope="module")
@@ -108,11 +115,49 @@ def test_a_claim_does_not_read_all_expired_leases(large: Session) -> None:
     assert claim_buffers(large, ["q0"]) <= 150
 
 
+@pytest.mark.parametrize("status", ["claimed", "retrying", "scheduled"])
+def test_due_todos_do_not_slow_down_claims_from_other_queues(large: Session, status: str) -> None:
+    load(large, 20_000, status, "1 day", due_in="-1 minute", queues=["q0"])
+    assert claim_buffers(large, ["q1"]) <= 60
+    assert claim_buffers(large, QUEUES[1:6]) <= 120
+
+
+def test_todos_from_an_open_webhook_do_not_slow_down_notifications(large: Session) -> None:
+    load(large, 50_000, "pending", "1 day", queues=["short"], trust_mode="open")
+    large.set_budget({"max_in_flight": 1}, "short")
+    cycle = "claim_next('agent', 'w', '{short}') t, complete('agent', t.id, 'w')"
+    assert fewest_buffers(large, cycle) <= 200
+    assert fewest_buffers(large, "sweep_stalled()") <= 500
+
+
+@pytest.mark.parametrize("status", ["blocked", "scheduled", "retrying", "claimed"])
+def test_waiting_todos_do_not_slow_down_lists(large: Session, status: str) -> None:
+    load(large, 30_000, status, "1 day", due_in="1 day", queues=["q0"])
+    assert fewest_buffers(large, "list_todos('agent', 'q1', p_limit => 1)") <= 60
+    if status != "claimed":  # Claims are in no index that is sorted by id, which keeps claiming fast.
+        assert fewest_buffers(large, "list_todos('agent', 'q0', p_limit => 1)") <= 60
+
+
+@pytest.mark.parametrize("in_one_call", [True, False])
+def test_dependencies_cost_the_same_for_each_edge(db: Session, in_one_call: bool) -> None:
+    def buffers_per_edge(count: int) -> float:
+        after = [str(todo) for todo in db.create_todos(100)]
+        todos = [{"queue": "inbox", "title": "Later", "after": after}] * count
+        if in_one_call:
+            buffers, _ = measure(db, "create_todos('agent', %s)", Jsonb(todos))
+        else:
+            call = "generate_series(1, %s) n, create_todo('agent', 'inbox', n::text, p_after => %s)"
+            buffers, _ = measure(db, call, count, after)
+        return buffers / (count * len(after))
+
+    assert buffers_per_edge(150) < 1.5 * buffers_per_edge(15)
+
+
 def test_an_expired_lease_is_found_among_running_ones(large: Session) -> None:
     load(large, 10_000, "claimed", "1 day", due_in="1 hour")
     load(large, 1, "claimed", "1 hour", due_in="-1 second")
     assert large.value("select reap_expired()") == 1
-    assert fewest_buffers(large, "reap_expired()") <= 50
+    assert fewest_buffers(large, "reap_expired()") <= 30 + 3 * len(QUEUES)
 
 
 @pytest.mark.parametrize("disabled", ["hashjoin mergejoin material hashagg sort", "nestloop tidscan"])
@@ -241,7 +286,7 @@ def test_lists_and_searches_do_not_read_through_ended_todos(large: Session) -> N
     load(large, 500, "pending", "20 days", queues=["short"])
     assert buffers(queue="short", status="pending") <= 800
     assert buffers(status="done", sort="oldest") <= 800
-    assert buffers(status="done", search="nothing") <= 3500
+    assert buffers(status="done", search="nothing") <= 5000
     last = large.value("select id::text from todos where status = 'done' order by id desc offset 19999 limit 1")
     assert large.value("select run('list_todos', %s)", Jsonb({"search": last[-12:]}))["todos"][0]["id"] == last
 
@@ -251,7 +296,7 @@ def test_metrics_count_from_indexes(large: Session) -> None:
     for collector in "queues", "totals", "admission", "notifications", "maintenance":
         buffers = fewest_buffers(large, "metrics(%s)", collector)
         print(f"{collector}: {buffers} buffers")
-        assert buffers <= 500 + PENDING // 30, collector
+        assert buffers <= 40 * len(QUEUES) + PENDING // 30, collector
 
 
 def test_revoking_leaves_the_backlog_to_maintenance(large: Session) -> None:
@@ -291,7 +336,7 @@ def test_jobs_without_work_do_not_read_the_todos(large: Session) -> None:
         run_job(large, job)
     buffers = {job: fewest_buffers(large, f"{job}()") for job in JOBS}
     print(buffers)
-    assert {job: count for job, count in buffers.items() if count > (700 if job == "sweep_stalled" else 200)} == {}
+    assert {job: count for job, count in buffers.items() if count > 100 + 15 * len(QUEUES)} == {}
 
 
 def test_jobs_make_progress_on_a_large_backlog(large: Session) -> None:

@@ -2,7 +2,7 @@
 
 import random
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from itertools import chain
 from threading import Barrier, Event
@@ -15,6 +15,12 @@ from psycopg.types.json import Jsonb
 from .support import JOBS, Connect, Session
 
 ROUNDS = 200
+
+
+@pytest.fixture(autouse=True)
+def check_invariants(db: Session) -> Iterator[None]:
+    yield
+    assert db.rows("select * from switchboard_private.violations") == []
 
 
 def race(sessions: list[Session], work: Callable[[Session], list]) -> list:
@@ -240,8 +246,8 @@ def test_a_random_graph_of_dependencies_is_completed_in_order(db: Session, conne
         completed += rest
     assert sorted(completed) == sorted(created)
     assert not db.rows("""
-        select t.id from switchboard_private.todos t
-        join switchboard_private.todos earlier on earlier.id = any (t.after)
+        select t.id from switchboard_private.dependencies d
+        join todos t on t.id = d.todo_id join todos earlier on earlier.id = d.after_id
         where t.claimed_at < earlier.finished_at""")
 
 

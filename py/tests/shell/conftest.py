@@ -1,4 +1,4 @@
-"""Real HTTP servers on loopback. Their login is only a member of switchboard_app."""
+"""Real HTTP servers on loopback. Their login is only a member of switchboard_server."""
 
 import re
 import socket
@@ -26,7 +26,7 @@ def admin(database_url):
 
 @pytest.fixture
 def login(create_login):
-    return create_login("switchboard_app")
+    return create_login("switchboard_server")
 
 
 @pytest.fixture

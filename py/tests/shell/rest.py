@@ -69,7 +69,7 @@ def create_sample(operator, operation):
     if resource == "hooks":  # It is never called, because the endpoint has no todos.
         return values | {"id": operator.run("create_notify_hook", endpoint=slug, url=HOOK_URL)["hook"]["id"]}
     if resource == "sessions":
-        operator.admin.column("select switchboard.sign_in(%s)", operator.token)
+        operator.admin.column("select switchboard_server.sign_in(%s)", operator.token)
         return values | {"id": operator.run("list_sessions")["sessions"][0]["id"]}
     if resource == "tokens":
         return values | {"id": operator.run("create_token")["id"]}

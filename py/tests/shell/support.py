@@ -71,7 +71,7 @@ class Admin:
     def replace_function(self, name, body):
         """Give a public function another body, to make it slow or broken."""
         [header] = self.column(
-            "select split_part(pg_get_functiondef(%s::regproc), 'LANGUAGE', 1)", f"switchboard.{name}"
+            "select split_part(pg_get_functiondef(oid), 'LANGUAGE', 1) from pg_proc where proname = %s", name
         )
         self.connection.execute(f"{header} language plpgsql as $$ begin {body}; end $$")
 

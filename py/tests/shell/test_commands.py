@@ -16,9 +16,11 @@ from psycopg.conninfo import make_conninfo
 from servers import ROOT
 from shell.support import KEY, Agent, Sender, environment, wait_until
 from switchboard.cli.main import main
+from switchboard.cli.operations import COMMANDS
 from switchboard.crypto import Keyring, generate_key
 
 SWITCHBOARD = [sys.executable, "-m", "switchboard"]
+UNREACHABLE = "postgresql://127.0.0.1:1/x"
 NEW_KEY = generate_key()
 HOSTILE = "\x1b]0;x\x07\x9b31m\u202e\r"
 
@@ -52,9 +54,10 @@ def cli(admin, database_url, create_login, tmp_path):
 
 
 @pytest.mark.slow
-def test_the_example_in_the_help_of_every_operation_is_valid(cli, admin):
-    for command in admin.column("select command from switchboard.operations order by command ~ 'revoke', command"):
-        example = cli.text(f"{command} --help").splitlines()[-1].strip().removeprefix("switchboard ")
+def test_the_example_in_the_help_of_every_operation_is_valid(cli):
+    for command in sorted(COMMANDS, key=lambda command: ("revoke" in command, command)):
+        text = cli.text(f"{command} --help", database_url=UNREACHABLE)
+        example = text.splitlines()[-1].strip().removeprefix("switchboard ")
         assert example.startswith(command)
         error = cli.json(example, status=None).get("error")
         assert not error or error["code"] in ("not_found", "conflict") or error["field"] == "login", (example, error)
@@ -89,7 +92,8 @@ def test_errors_have_an_exit_status_and_a_code(cli, server_settings):
         ("webhook create agent work github", 2, "invalid_argument", {"encryption_keys": ""}),
         ("todo list", 1, "forbidden", server_settings),
         ("todo list", 1, "unavailable", {"database_url": ""}),
-        ("todo list", 1, "unavailable", {"database_url": "postgresql://127.0.0.1:1/x"}),
+        ("todo list", 1, "unavailable", {"database_url": UNREACHABLE}),
+        ("todo list --limit 0", 1, "invalid_argument", {"database_url": UNREACHABLE}),
     ]:
         error = cli.json(line, status, **settings)["error"]
         assert error["code"] == code, line
@@ -130,17 +134,22 @@ def test_output_fits_the_terminal_and_has_no_control_characters(cli, admin):
         assert cli.text(line).replace("\n", "").isprintable()
 
 
-def test_a_new_operation_gets_a_command_and_a_table(cli, admin):
-    admin.connection.execute("""
-        insert into switchboard_private.operations (name, access, command, description, input_schema)
-        select 'list_pets', access, 'pet list', 'List pets.', input_schema
-        from switchboard.operations where name = 'list_humans';
-        create function switchboard_private.op_list_pets(switchboard_private.request) returns jsonb
-        return jsonb '{"pets": [{"age": 3, "name": "Rex"}]}'""")
-    assert cli.text("pet list") == "NAME  AGE\nRex   3\n"
+def test_a_list_of_an_unknown_kind_gets_a_table(cli, admin):
+    admin.replace_function("run", """return '{"pets": [{"age": 3, "name": "Rex"}]}'""")
+    assert cli.text("human list") == "NAME  AGE\nRex   3\n"
 
 
-def test_help_and_completion_with_and_without_a_database(cli):
+@pytest.mark.parametrize("database_url", ["", UNREACHABLE])
+def test_help_leads_to_every_command_without_a_database(database_url, tmp_path):
+    def commands_below(prefix):
+        text = Commands(database_url=database_url, data_dir=tmp_path).text(f"{prefix} --help")
+        listed = re.findall(r"^  (\S+)  +\S", text.partition("Commands:")[2], re.MULTILINE)
+        return {command for word in listed for command in commands_below(f"{prefix} {word}")} or {prefix.strip()}
+
+    assert commands_below("") >= {*COMMANDS, "up", "migrate", "cluster move"}
+
+
+def test_completion_with_and_without_a_database(cli):
     def complete(words, **settings):
         variables = {"COMP_WORDS": f"switchboard {words}", "COMP_CWORD": str(len(words.split()))}
         return cli.text("", variables=variables | {"_SWITCHBOARD_COMPLETE": "bash_complete"}, **settings).split()
@@ -150,11 +159,8 @@ def test_help_and_completion_with_and_without_a_database(cli):
     assert complete("endpoint show a") == complete("todo list --endpoint a") == ["plain,agent"]
     assert complete("endpoint show b") == []
     assert complete("to", database_url="") == ["plain,todo"]
-    assert complete("todo list --s", database_url="") == []
-    for line in "", "todo --help":
-        text = cli.text(line, database_url="")
-        assert "Create, list, show" in text
-        assert "read from the database" in text
+    assert complete("todo list --so", database_url="") == ["plain,--sort"]
+    assert complete("endpoint show a", database_url="") == []
 
 
 @pytest.mark.slow
@@ -185,7 +191,7 @@ def test_maintenance_runs_due_jobs_even_if_one_fails(cli, admin, database_url, c
 
 
 def stored_secrets(admin):
-    query = "select encrypted_secret from switchboard.list_secrets()"
+    query = "select encrypted_secret from switchboard_server.list_secrets()"
     return {Keyring(NEW_KEY).decrypt(encrypted) for encrypted in admin.column(query)}
 
 
@@ -206,7 +212,7 @@ def test_a_key_that_decrypts_no_stored_secret_is_refused(cli, admin):
     webhook_id = cli.json("webhook create agent work github")["webhook"]["id"]
     for line in "hook create agent https://example.com/", f"webhook rotate {webhook_id}":
         assert "decrypts none" in cli.text(line, status=1, encryption_keys=NEW_KEY)
-    assert admin.column("select count(*) from switchboard.list_secrets()") == [1]
+    assert admin.column("select count(*) from switchboard_server.list_secrets()") == [1]
 
 
 def test_secrets_rotate_keeps_a_secret_that_is_set_at_the_same_time(cli, admin, threads):
@@ -249,12 +255,12 @@ def test_the_commands_for_webhooks_in_the_documentation_work(cli, base_url, tmp_
 
 def test_the_list_of_todos_shows_which_are_blocked(cli, admin):
     cli.text(f"todo create agent work Last --after {admin.create_todo()}")
-    assert re.search(r"pending +todos +Last", cli.text("todo list"))
+    assert re.search(r"blocked +todos +Last", cli.text("todo list"))
 
 
 def test_an_endpoint_shows_the_settings_it_was_vended_with_and_its_credentials(cli, admin):
     vended = cli.json("endpoint vend second work --as me --max-webhooks 2 --webhook-source-types github")
-    admin.column("select switchboard.authenticate(%s, 'second')", vended["credential"])
+    admin.column("select switchboard_server.authenticate(%s, 'second')", vended["credential"])
     cli.text("endpoint rotate second --grace-seconds 60")
     shown = cli.json("endpoint show second")
     assert (shown["endpoint"]["max_webhooks"], shown["endpoint"]["webhook_source_types"]) == (2, ["github"])

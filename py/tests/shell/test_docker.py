@@ -75,7 +75,8 @@ def test_compose_keeps_data_and_keys_through_a_restart_and_a_restore(compose, po
     compose("down --volumes")
     compose("run --rm -T --entrypoint tee switchboard /run/secrets/switchboard_encryption_keys", key)
     compose("run --rm switchboard migrate")
-    compose("exec database psql -c 'drop schema switchboard, switchboard_private, switchboard_migrations cascade'")
+    schemas = "switchboard, switchboard_server, switchboard_private, switchboard_migrations"
+    compose(f"exec database psql -c 'drop schema {schemas} cascade'")
     compose("exec -T database pg_restore --single-transaction --dbname=switchboard", dump)
     compose("up --wait")
     sender.deliver(delivery_id="after the restore").raise_for_status()
@@ -106,8 +107,8 @@ def test_the_pgtap_tests_pass_on_the_image(container_url):
             create schema tests;
             grant usage on schema tap, tests to public;
             create extension pgtap schema tap;
-            alter database postgres set search_path = switchboard, tests, tap, public;
-            set search_path = tests, switchboard, tap""")
+            alter database postgres set search_path = switchboard, switchboard_server, tests, tap, public;
+            set search_path = tests, switchboard, switchboard_server, tap""")
         connection.execute((ROOT / "db/tests/helpers.sql").read_bytes())
     for file in find_tests("**/*.sql"):
         run_pgtap(file, url)

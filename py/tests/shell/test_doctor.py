@@ -62,9 +62,9 @@ def test_a_missing_or_outdated_schema(admin, empty_database_url, doctor):
 
 
 def test_a_login_that_cannot_write(database_url, create_login, doctor):
-    login = create_login("switchboard_worker")
+    login = create_login("switchboard_app")
     findings = doctor(database_url=make_conninfo(database_url, user=login, options="--default_transaction_read_only=1"))
-    assert findings["rights"] == f"error The login is not a member of switchboard_app: {login}."
+    assert findings["rights"] == f"error The login is not a member of switchboard_server: {login}."
     assert findings["writable"].startswith("error")
 
 
@@ -85,7 +85,7 @@ def test_many_problems_fit_on_one_screen(helpers_database_url, run, doctor):
             select send_hook_calls('timeout'), advance_clock('5 minutes') from generate_series(1, 3);
             select create_endpoint('e' || n), add_todos('a', 'inbox', 'e' || n) from generate_series(1, 9) n;
             select set_admission_policy('other', 'inbox', '{"max_claims_per_window": 1, "window": {"period": "day"}}');
-            update switchboard_private.admission_policies set policy = jsonb_set(policy, '{window,tz}', '"No/More"');
+            update switchboard_private.queues set budget_window = jsonb_set(budget_window, '{tz}', '"No/More"');
             alter table switchboard_private.todos set (autovacuum_enabled = off);
             select advance_clock('5 minutes')""")
     findings = doctor(database_url=helpers_database_url)

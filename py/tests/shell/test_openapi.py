@@ -43,9 +43,8 @@ def check_document(document, folder, module, *arguments):
 
 def test_the_document_is_valid_and_has_every_operation_of_an_operator(admin, document, tmp_path):
     check_document(document, tmp_path, "openapi_spec_validator")
-    names = admin.column("select name from switchboard.operations where http_path is not null")
+    names = admin.column("select name from switchboard.operations where access <> 'administrator'")
     assert {operation["operationId"] for operation in list_operations(document)} == set(names)
-    assert set(admin.column("select name from switchboard.answer_schemas where name = lower(name)")) <= set(names)
 
 
 def test_real_answers_have_exactly_the_described_fields(operator, document):
@@ -54,13 +53,12 @@ def test_real_answers_have_exactly_the_described_fields(operator, document):
     problems = []
     for operation in list_operations(document):
         schema = operation["responses"]["200"]["content"]["application/json"]["schema"]
-        if "properties" in schema:
-            answer = operator.call(operation, VALUES | create_sample(operator, operation)).json()
-            assert "error" not in answer, operation["operationId"]
-            schema |= {"additionalProperties": False, "components": document["components"]}
-            errors = Draft202012Validator(schema, format_checker=FormatChecker()).iter_errors(answer)
-            problems += [f"{operation['operationId']} {error.json_path}: {error.message}" for error in errors]
-    assert not problems, "Update db/functions/api/answer_schemas.sql:\n" + "\n".join(problems)
+        answer = operator.call(operation, VALUES | create_sample(operator, operation)).json()
+        assert "error" not in answer, operation["operationId"]
+        schema |= {"additionalProperties": False, "components": document["components"]}
+        errors = Draft202012Validator(schema, format_checker=FormatChecker()).iter_errors(answer)
+        problems += [f"{operation['operationId']} {error.json_path}: {error.message}" for error in errors]
+    assert not problems, "Update the files in py/switchboard/register:\n" + "\n".join(problems)
 
 
 def test_foreign_unknown_and_malformed_ids_get_the_same_answer(admin, operator, document):

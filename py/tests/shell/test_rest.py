@@ -2,16 +2,13 @@
 
 import os
 import re
-import shutil
 import subprocess
 
-import psycopg
 import pytest
 
-from servers import ROOT, lock
+from servers import ROOT
 from shell.rest import Operator
-from shell.support import Admin, http, wait_until
-from switchboard.cli import migrate
+from shell.support import http, wait_until
 
 TODO = {"endpoint": "agent", "queue": "work", "title": "A todo"}
 
@@ -124,25 +121,9 @@ def test_requests_are_limited_by_person_and_failures_by_address(admin, start_ser
     assert other.send("GET", "/todos").status_code == 200
 
 
-@pytest.mark.slow
-def test_routes_follow_migrations_without_a_restart(empty_database_url, start_server, tmp_path, monkeypatch):
+def test_the_document_needs_no_database(empty_database_url, start_server):
     url = start_server(database_url=empty_database_url)
-    assert http.get(f"{url}/api/v1/openapi.json").is_server_error
-    monkeypatch.setattr(migrate, "DB", shutil.copytree(migrate.DB, tmp_path / "db"))
-    with lock("roles"):
-        migrate.migrate(empty_database_url)
-    with psycopg.connect(empty_database_url, autocommit=True) as connection:
-        operator = Operator(Admin(connection), url)
-    assert operator.send("GET", "/echo").status_code == 404
-
-    with (tmp_path / "db/functions/api/operations.sql").open("a") as register:
-        register.write("""
-            update operations set name = 'echo', http_path = '/api/v1/echo' where name = 'list_audit';
-            create function op_echo(p_request request) returns jsonb return (p_request).arguments;""")
-    with lock("roles"):
-        migrate.migrate(empty_database_url)
-    wait_until(lambda: operator.send("GET", "/echo?limit=3").json() == {"limit": 3})
-    assert "/api/v1/echo" in http.get(f"{url}/api/v1/openapi.json").json()["paths"]
+    assert "/api/v1/todos" in http.get(f"{url}/api/v1/openapi.json").json()["paths"]
 
 
 @pytest.mark.slow

@@ -6,6 +6,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from psycopg.conninfo import make_conninfo
 
 from shell.support import KEY, http, lease, wait_until
 from switchboard.config import Settings
@@ -24,6 +25,15 @@ def test_foreign_hosts_and_origins_are_refused(admin, start_server):
             assert agent.send("tools/list", headers={header: value}).status_code == status, value
     assert http.get(f"{url}/healthz", headers={"Host": "10.0.0.1"}).status_code == 200
     assert agent.create_webhook().url.startswith("https://queue.example/webhooks/w/")
+
+
+def test_a_server_without_its_role_prints_the_grant(admin, database_url, create_login, start_server, caplog):
+    url = start_server(database_url=make_conninfo(database_url, user=create_login("switchboard_app")))
+    grant = wait_until(lambda: re.search("GRANT .*;", caplog.text))[0]
+    assert http.get(f"{url}/readyz").status_code == 503
+    admin.connection.execute(grant)
+    assert http.get(f"{url}/readyz").status_code == 200
+    assert admin.vend(url).call("claim_next")["empty"]
 
 
 def test_each_endpoint_and_webhook_has_its_own_rate_limit(admin, start_server):
@@ -95,7 +105,7 @@ def test_maintenance_ends_expired_leases_while_all_other_jobs_hang(admin, start_
     admin.column("select switchboard.claim_next('agent', 'worker')")
     admin.connection.execute("""create or replace function switchboard_private.now() returns timestamptz
                                 language sql as $$ select clock_timestamp() + interval '1 hour' $$""")
-    others = set(admin.column("select switchboard.due_jobs()")) - {"reap_expired"}
+    others = set(admin.column("select switchboard_server.due_jobs()")) - {"reap_expired"}
     for job in others:
         admin.replace_function(job, "perform pg_sleep(60)")
     start_server()
@@ -129,12 +139,12 @@ def test_secrets_and_database_messages_reach_neither_logs_nor_callers(
     todo = agent.call("claim_next")["todo"]
     agent.call("complete", **lease(todo), result={"text": "confidential\0"})
 
-    admin.replace_function("call", "raise 'confidential'")
     admin.replace_function("receive_delivery", "raise 'confidential'")
-    admin.replace_function("list_tools", "return null")  # raises an exception in Python
     answers = [sender.deliver().text]
-    for agent.revision in "2025-11-25", "2026-07-28":
-        answers += [str(agent.call("claim_next")), agent.send("tools/list").text]
+    for body in "raise 'confidential'", "return null":  # the second raises an exception in Python
+        admin.replace_function("call", body)
+        for agent.revision in "2025-11-25", "2026-07-28":
+            answers += [agent.send("tools/call", {"name": "claim_next"}).text]
     assert all("error" in answer and "confidential" not in answer for answer in answers)
 
     process.terminate()

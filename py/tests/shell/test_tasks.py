@@ -73,7 +73,7 @@ def test_bad_requests_get_the_errors_of_the_protocol(agent):
 
 def test_beyond_the_limit_a_call_waits_without_a_task(admin, agent, monkeypatch):
     monkeypatch.setattr(waiting, "MAX_WAIT_SECONDS", 0.1)
-    query = """select switchboard.open_task(%s, '{"wait_seconds": 60}') from generate_series(1, 100)"""
+    query = """select switchboard_server.open_task(%s, '{"wait_seconds": 60}') from generate_series(1, 100)"""
     admin.column(query, agent.credential)
     assert agent.call("claim_next", wait_seconds=60) == {"empty": True}
 

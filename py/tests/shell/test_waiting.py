@@ -18,7 +18,7 @@ def no_polling(monkeypatch):
 
 
 def wait_for_first_claim(admin):
-    wait_until(lambda: admin.sessions("state = 'idle' and query like '%switchboard.call(%'"))
+    wait_until(lambda: admin.sessions("state = 'idle' and query like '%switchboard_server.call(%'"))
 
 
 def start_waiting(admin, agent, threads):
@@ -33,6 +33,14 @@ def test_a_new_todo_ends_the_wait_and_waiting_holds_no_connection(admin, start_s
     answer = start_waiting(admin, agent, threads)
     [created] = agent.create_webhook().deliver().json()["todos"]
     assert answer.result(10)["todo"]["id"] == created["id"]
+
+
+def test_an_endpoint_without_notify_finds_a_todo_by_polling(admin, agent, threads, monkeypatch):
+    monkeypatch.setattr(waiting, "POLL_SECONDS", 0.2)
+    admin.column("select switchboard.update_endpoint('agent', p_notify => false)")
+    answer = start_waiting(admin, agent, threads)
+    todo_id = admin.create_todo()
+    assert answer.result(10)["todo"]["id"] == todo_id
 
 
 def test_a_todo_without_a_notification_is_found_by_polling(admin, agent, threads, monkeypatch):

@@ -158,7 +158,7 @@ def test_secrets_are_not_stored_in_plain_text(admin, agent):
     sender.deliver(headers=headers | {"X-Original-URI": sender.url, "User-Agent": "kept"})
     [stored] = admin.column("select headers::text from switchboard_private.events")
     assert [text for text in ("kept", "private", "sha256=", token) if text in stored] == ["kept"]
-    [[encrypted]] = admin.column("select encrypted_secrets from switchboard.find_webhook(%s)", token)
+    [[encrypted]] = admin.column("select encrypted_secrets from switchboard_server.find_webhook(%s)", token)
     assert sender.secret.encode() not in encrypted
 
 

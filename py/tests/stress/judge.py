@@ -80,6 +80,7 @@ class Judge:
         self.totals = Counter(dict(list(query("select counter, sum(total) from switchboard.totals group by 1"))))
         self.outbox = list(query("select id::text, todo_id::text, outcome from switchboard_private.outbox"))
         self.charged = sum(row.used for row in query("select used from switchboard_private.admission_windows"))
+        self.broken_invariants = list(query("select * from switchboard_private.violations"))
 
     def match_claims(self):
         by_token = group(self.calls, lambda call: call.arguments.get("lease_token"))
@@ -97,6 +98,7 @@ class Judge:
             "lost": [*self.lost_todos(), *self.lost_attempts(), *self.lost_hook_calls()],
             "two holders at a time": [*self.two_holders(), *self.leases_ended_early()],
             "stale completion accepted": [*self.stale_calls_accepted()],
+            "broken invariant": self.broken_invariants,
             "over budget": [*self.over_in_flight(), *self.over_window()],
             "duplicated": [*self.duplicates()],
             "unexplained": [*self.unexplained_attempts(), *self.unexplained_answers(), *self.wrong_totals()],

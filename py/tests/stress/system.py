@@ -74,7 +74,7 @@ class System:
         self.postgres.ensure_running()
         self.postgres.column("create extension pg_cron")
         migrate(self.postgres.url)
-        self.postgres.column("create role server login in role switchboard_app")
+        self.postgres.column("create role server login in role switchboard_server")
         self.postgres.column("create role client login in role switchboard_admin")
         self.start_servers()
         self.create_endpoint()

@@ -38,7 +38,7 @@ class Cluster:
         self.run("init", "s1", f"host={first.folder} dbname=postgres")
         self.run("add", "s2", f"host={second.folder} dbname=postgres")
         for server in proxy, second:
-            server.column("create role server login in role switchboard_app")
+            server.column("create role server login in role switchboard_server")
             server.column("create role client login in role switchboard_admin")
         system.url_for_clients = system.url_for_servers = proxy.url
         # The unused copy of a person may call a notify hook too, which the judge would report.

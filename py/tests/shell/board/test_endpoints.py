@@ -46,6 +46,11 @@ def test_settings_and_every_permission_can_be_changed_and_are_audited(visitor, a
     )
 
 
+def test_notify_can_be_turned_off(visitor, admin, agent):
+    visitor.press("/endpoints/agent/settings", "Save settings", notify="false")
+    assert run(admin, "get_endpoint", endpoint="agent")["endpoint"]["notify"] is False
+
+
 def test_a_credential_is_rotated_with_and_without_grace_and_revoked(visitor, agent):
     path = "/endpoints/agent"
     visitor.press(path, "Rotate credential", grace_seconds="3600")

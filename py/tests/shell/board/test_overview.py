@@ -24,7 +24,7 @@ def test_a_stalled_queue_is_explained_without_a_click(page, admin):
     expect(page.get_by_text("Nothing needs your attention.")).to_be_visible()
     admin.create_todo()
     backdate(admin, "pending_since", "20 minutes")
-    expect(page.locator("#problems")).to_contain_text("nobody claims them agent / work for 20 min Start a worker")
+    expect(page.locator("#problems")).to_contain_text("nobody claims it agent / work for 20 min Start a worker")
     expect(page).to_have_title("(1) Overview · Switchboard")
     page.goto("/endpoints")
     expect(page).to_have_title(re.compile(r"^\(1\) "))

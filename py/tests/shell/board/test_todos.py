@@ -21,7 +21,7 @@ def test_the_actions_of_a_todo(visitor, admin, agent):
     for label, state in ("Release", "pending"), ("Claim", "claimed"), ("Fail", "failed"), ("Retry", "pending"):
         visitor.press(path, label)
         assert admin.states() == [state]
-    assert "dead letter" in visitor.confirm(path, "Discard").text
+    assert "The todo was canceled" in visitor.confirm(path, "Discard").text
     visitor.press(path, "Retry")
     visitor.press(path, "Claim")
     assert "dead letter" in visitor.press(path, "Fail", retry="false").text
@@ -31,6 +31,39 @@ def test_the_actions_of_a_todo(visitor, admin, agent):
     assert parse(refused).select_one("details[open] textarea").text == "{broken"
     assert "The todo is done." in visitor.press(refused, "Complete", result='{"ok": true}').text
     assert admin.column("select result from switchboard.todos") == [{"ok": True}]
+
+
+def test_a_canceled_todo_is_told_from_a_dead_letter_by_its_status(visitor, admin):
+    failed, canceled = admin.create_todo("Failed"), admin.create_todo("Unwanted")
+    run(admin, "claim", id=failed)
+    run(admin, "fail", id=failed, result={"error": "discarded"}, retry=False)
+    run(admin, "discard", id=canceled)
+    for id, status, buttons in (failed, "dead_letter", {"Retry", "Discard"}), (canceled, "canceled", {"Retry"}):
+        listed = parse(visitor.get(f"/todos?status={status}"))
+        assert [box["value"] for box in listed.select("input[name=ids]")] == [id]
+        assert {button.text for button in listed.select(".bulk button[value]")} == buttons | {"Move"}
+        actions = parse(visitor.get(f"/todos/{id}")).find(id="actions")
+        assert actions.select_one(".badge").text == status.replace("_", " ")
+        assert {button.text.strip() for button in actions.select("button")} == buttons
+    assert "1 dead letter" in parse(visitor.get("/")).find(id="problems").text
+
+
+def test_a_problem_links_to_the_todos_that_nobody_can_claim(visitor, admin, create_login):
+    login = create_login("switchboard_worker")
+    run(admin, "bind_login", endpoint="agent", login=login)
+    run(admin, "update_endpoint", endpoint="agent", queues=["work", "old"])
+    run(admin, "create_todo", endpoint="agent", queue="work", title="Assigned", assignee=login)
+    run(admin, "create_todo", endpoint="agent", queue="old", title="Left behind")
+    admin.create_todo("Fine")
+    run(admin, "unbind_login", login=login)
+    run(admin, "update_endpoint", endpoint="agent", queues=["work"])
+    found = {}
+    for link in parse(visitor.get("/problems")).find_all("a", string="Show todos"):
+        found[link.find_parent("li").strong.text] = [a.text for a in parse(visitor.get(link["href"])).select("td a")]
+    assert found == {
+        '1 todo is in the removed queue "old"': ["Left behind"],
+        f"1 todo is assigned to {login}, which is no longer bound": ["Assigned"],
+    }
 
 
 def test_a_question_is_answered_only_while_it_is_open(visitor, admin, agent):
@@ -55,7 +88,7 @@ def test_a_created_todo_says_why_it_waits(visitor, admin):
     run(admin, "discard", id=row.input["value"])
     todo = run(admin, "create_todo", endpoint="agent", queue="work", title="Deploy", after=[row.input["value"]])["todo"]
     text = parse(visitor.get(f"/todos/{todo['id']}")).find(id="dependencies").text
-    assert "dead letter Build" in " ".join(text.split())
+    assert "canceled Build Retry it" in " ".join(text.split())
 
 
 def test_large_payloads_give_small_pages_and_safe_links(visitor, admin, agent):

@@ -86,8 +86,9 @@ def test_an_update_keeps_json_unfolded(page, admin):
     id = admin.create_todo("Nested", {"outer": {"inner": ["Treasure"]}})
     page.goto(f"/todos/{id}")
     page.get_by_text("inner").click()
-    run(admin, "discard", id=id)
-    expect(page.locator("#data")).to_contain_text("discarded")
+    run(admin, "claim", id=id)
+    run(admin, "fail", id=id, result="Disk full")
+    expect(page.locator("#data")).to_contain_text("Disk full")
     expect(page.get_by_text("Treasure")).to_be_visible()
 
 

@@ -26,7 +26,7 @@ def test_see_why_a_delivery_was_refused_in_two_clicks(page, agent):
 def test_every_reason_for_a_refusal_has_advice(visitor, admin, agent):
     token = agent.create_webhook().url.rpartition("/")[2]
     reasons = re.findall(r'VerificationError\("(\w+)"', inspect.getsource(signatures))
-    admin.column("select switchboard.refuse_delivery(%s, unnest(%s::text[]))", token, reasons)
+    admin.column("select switchboard_server.refuse_delivery(%s, unnest(%s::text[]))", token, reasons)
     assert len(parse(visitor.get("/deliveries/refused")).select("td small:not(:empty)")) == len(reasons) > 0
 
 

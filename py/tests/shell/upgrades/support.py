@@ -1,6 +1,7 @@
 """A database in use, and the checks that it has survived."""
 
 import re
+import shutil
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -66,10 +67,18 @@ def under_load(*steps):
         list(results)
 
 
+def extract_commit(commit, folder):
+    """Returns a new folder in the given one, with the code of that commit."""
+    subprocess.run(["git", "archive", "--output", folder / "old.zip", commit, "db", "py"], cwd=ROOT, check=True)
+    shutil.unpack_archive(folder / "old.zip", folder / commit)
+    return folder / commit
+
+
 def dump_schema(server, url):
-    """Tables, functions, owners and grants, without the random key that pg_dump adds."""
+    """Tables, functions, owners and grants, sorted by name and without the random key that pg_dump adds."""
     command = [server.programs / "pg_dump", "--schema-only", "--schema=switchboard*", url]
-    return re.sub(r"\\(un)?restrict .*", "", subprocess.check_output(command, text=True)).splitlines()
+    dump = re.sub(r"\\(un)?restrict .*|--\n-- PostgreSQL.*\n--", "", subprocess.check_output(command, text=True))
+    return "\n".join(sorted(part.strip() for part in dump.split("--\n-- Name: "))).splitlines()
 
 
 def documented_commands(heading):

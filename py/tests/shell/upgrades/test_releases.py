@@ -1,8 +1,9 @@
 """An upgrade from the last release to this checkout, and to an invented migration after it.
 
-In a clone without tags, the checkout also stands in for the last release.
+Without a tag of 1.1 or later, the checkout also stands in for the last release. For 1.0, see test_from_1_0.py.
 """
 
+import hashlib
 import shutil
 import subprocess
 import sys
@@ -14,15 +15,17 @@ import pytest
 from database.support import JOBS, Session
 from servers import ROOT
 from shell.support import environment, lease
-from shell.upgrades.support import IdleTodos, dump_schema, under_load, work_in_sql
+from shell.upgrades.support import IdleTodos, dump_schema, extract_commit, under_load, work_in_sql
 from switchboard.cli import migrate as module
 from switchboard.cli.migrate import migrate
 
 pytestmark = pytest.mark.slow
 
+RELEASED_MIGRATIONS = {"0001.baseline.sql": "9c7deb60098254e15c364da391d9c103a02d57e6d40d93d876e8224ae3d59a20"}
 NEXT_MIGRATION = """
     alter table switchboard_private.todos add invented integer not null default 0;
-    alter table switchboard_private.endpoints add invented integer not null default 7;
+    alter table switchboard_private.todos alter invented set default 7;
+    alter table switchboard_private.endpoints add invented text;
     alter table switchboard_private.credentials add invented text;
     alter table switchboard_private.webhooks add invented text;
 """
@@ -33,12 +36,10 @@ def last_release(tmp_path):
     """A folder with the files of the newest release before this commit."""
     if not (ROOT / ".git").exists() or not shutil.which("git"):
         return ROOT
-    describe = ["git", "describe", "--tags", "--abbrev=0", "--match=v1.*", "HEAD^"]
+    describe = ["git", "describe", "--tags", "--abbrev=0", "--match=v1.[1-9]*", "HEAD^"]
     if not (tag := subprocess.run(describe, cwd=ROOT, capture_output=True, text=True).stdout.strip()):
         return ROOT
-    subprocess.run(["git", "archive", "--output", tmp_path / "old.zip", tag, "db", "py"], cwd=ROOT, check=True)
-    shutil.unpack_archive(tmp_path / "old.zip", tmp_path / tag)
-    return tmp_path / tag
+    return extract_commit(tag, tmp_path)
 
 
 @pytest.fixture
@@ -58,13 +59,9 @@ def connect(database_url):
 
 @pytest.fixture
 def next_release(tmp_path, migrated_template, monkeypatch):
-    """Makes migrate() add columns, and change new_todo to fill one of them. The old new_todo would fail."""
+    """Makes migrate() add columns to the tables whose rows calls pass around."""
     db = shutil.copytree(ROOT / "db", tmp_path / "next")
     (db / "migrations/9999.next.sql").write_text(NEXT_MIGRATION)
-    file = db / "functions/todos/create.sql"
-    file.write_text(
-        file.read_text().replace("return v_todo;", "v_todo.invented := p_endpoint.invented; return v_todo;")
-    )
     monkeypatch.setattr(module, "DB", db)
 
 
@@ -80,9 +77,10 @@ def maintain_and_read(db):
         db.rows(f"select from {source} limit 1")
 
 
-def test_released_migrations_are_unchanged(last_release):
-    for file in last_release.glob("db/migrations/*.sql"):
-        assert (ROOT / "db/migrations" / file.name).read_text() == file.read_text(), "Add a new migration instead."
+@pytest.mark.parametrize(("name", "sha256"), RELEASED_MIGRATIONS.items())
+def test_released_migrations_are_unchanged(name, sha256):
+    content = (ROOT / "db/migrations" / name).read_text().encode()
+    assert hashlib.sha256(content).hexdigest() == sha256, "Add a new migration instead."
 
 
 @pytest.mark.timeout(300)  # on a busy machine, migrate may have to retry
