@@ -41,7 +41,7 @@ end $$;
 
 comment on function switchboard.run is
 'Runs an operation (see the view operations) as an administrator, or as the person p_as, and returns its response.
-Example: run(''list_webhooks'', ''{"endpoint": "agent"}''). Unlike call, it raises the errors of the operation.';
+Example: run(''list_webhooks'', ''{"endpoint": "agent"}''). Errors: those of the operation.';
 
 
 create or replace function switchboard_private.run_operation(

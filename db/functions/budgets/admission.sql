@@ -193,6 +193,7 @@ begin
         return v_budget;
     end if;
 
+    select * into v_queue from queues q where q.endpoint_id = p_endpoint.id and q.name = p_queue;  -- after the wait
     v_budget := compute_budget(v_queue, v_lock, p_limits_only => true);
     if v_lock.window_end is distinct from v_budget.window_resets_at
        or v_lock.budget_window <> v_queue.budget_window then

@@ -72,10 +72,10 @@ exception when unique_violation or lock_not_available then
 end $$;
 
 
--- Locks up to p_limit todos whose time has come.
+-- Locks up to p_limit todos whose time has come. With p_assignee ('' for anybody), only those that it could then claim.
 create or replace function switchboard_private.lock_due_todos(
     p_endpoint_id uuid, p_queues text[], p_statuses todo_status[], p_limit integer,
-    p_from timestamptz default '-infinity')
+    p_from timestamptz default '-infinity', p_assignee text default null)
 returns uuid[]
 language plpgsql
 as $$
@@ -86,6 +86,7 @@ begin
         select due.id from unnest(p_queues) q, unnest(p_statuses) s, lateral (
             select t.id from todos t
             where t.endpoint_id = p_endpoint_id and t.queue = q and t.status = s and t.due_at between p_from and v_now
+              and (p_assignee is null or (t.assignee in ('', p_assignee) and t.attempt < t.max_attempts))
             order by t.due_at limit p_limit for no key update skip locked) due
         limit p_limit);
 end $$;
@@ -106,23 +107,22 @@ begin
 end $$;
 
 
--- Requeues as many due todos as a claim wants, so that nothing waits for maintenance. They may become dead letters or
--- be somebody else's; the last try of a claim then continues with more.
+-- Requeues as many due todos as a claim wants, so that nothing waits for maintenance. If they all become dead letters
+-- or are somebody else's, the last try of a claim looks past the others of that kind.
 create or replace function switchboard_private.requeue_for_claim(
     p_endpoint endpoints, p_queue text, p_assignee text, p_limit integer, p_from timestamptz, p_last_try boolean)
 returns void
 language plpgsql
 as $$
 declare
-    v_ids uuid[];
+    v_ids uuid[] := lock_due_todos(p_endpoint.id, array[p_queue], due_statuses(), p_limit, p_from);
 begin
-    loop
-        v_ids := lock_due_todos(p_endpoint.id, array[p_queue], due_statuses(), p_limit, p_from);
-        exit when requeue_todos(p_endpoint, v_ids) = 0 or not p_last_try;
-        exit when exists (select from todos t
+    if requeue_todos(p_endpoint, v_ids) = p_limit and p_last_try then
+        perform requeue_todos(p_endpoint, lock_due_todos(
+            p_endpoint.id, array[p_queue], due_statuses(), p_limit, p_from, coalesce(p_assignee, '')))
+        where not exists (select from todos t
                           where t.id = any (v_ids) and t.finished_at is null and t.assignee in ('', p_assignee));
-        p_limit := least(2 * p_limit, 1000);
-    end loop;
+    end if;
 end $$;
 
 

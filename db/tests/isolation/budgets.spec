@@ -28,6 +28,7 @@ step status       { select status, in_flight, used from admission_status('agent'
 
 session owner
 step set_zero     { select status from set_admission_policy('agent', 'inbox', jsonb_build_object('max_in_flight', 0)); }
+step raise        { select status from set_admission_policy('agent', 'inbox', jsonb_build_object('max_in_flight', 5)); }
 step pause        { select status from pause_queue('agent', 'inbox'); }
 step resume       { select status from resume_queue('agent', 'inbox'); }
 step clear        { select status from clear_admission_policy('agent', 'inbox'); }
@@ -37,6 +38,8 @@ permutation begin idle_claims claim_any claim_inbox(*) status set_zero clear pau
 # The waiting claim sees the charge after a commit. After a rollback, nothing was charged.
 permutation begin idle_claims claim_inbox(*, commit) commit status
 permutation begin idle_claims rollback claim_inbox status
+# It also sees the settings that were changed while it waited.
+permutation raise begin idle_claims claim_inbox(*, commit) pause commit status
 # The last slot is freed while another worker finds the queue full. Its next claim gets the slot.
 permutation idle_claims begin complete claim_inbox commit claim_inbox
 # A snapshot from before a change of the budget cannot claim.

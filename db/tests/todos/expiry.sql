@@ -56,4 +56,6 @@ select add_todos('wanted', 'inbox', slug) from unnest('{last,assigned}'::text[])
 select claim_next(slug, 'w', null, 60) from unnest('{last,assigned}'::text[]) slug;
 select advance_clock('2 minutes');
 select expect('behind last attempts', $$ select title from claim_next('last', 'w') $$, 'wanted');
+select cmp_ok(count(*)::integer, '<', 10, 'it leaves most of them to maintenance')
+from todos where endpoint = 'last' and status = 'dead_letter';
 select expect('behind assigned todos', $$ select title from claim_next('assigned', 'w') $$, 'wanted');

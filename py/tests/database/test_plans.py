@@ -80,8 +80,7 @@ def claim_buffers(db: Session, queues: list[str], owner: str = "worker", rows: i
     """The median of nine claims: the first makes the plans, and about one in 64 also writes scan hints."""
     results = []
     for _ in range(9):
-        if not FULL_SIZE:  # The cost of the todos claimed so far depends on the tests that run in parallel.
-            db.execute("select advance_hints()")
+        db.execute("select advance_hints()")  # as on a busy endpoint
         results.append(measure(db, "claim_next('agent', %s, %s)", owner, queues))
     print(f"{len(queues)} queues, as {owner}: {[buffers for buffers, _ in results]} buffers")
     assert {count for _, count in results} == {rows}
@@ -93,6 +92,16 @@ def test_a_claim_touches_40_buffers_and_4_per_queue(large: Session, owner: str) 
     large.create_todos(10, "short")
     buffers = [(len(q), claim_buffers(large, q, owner)) for q in (["short"], QUEUES[:1], QUEUES[:5], QUEUES)]
     assert [(queues, count) for queues, count in buffers if count > 40 + 4 * queues] == []
+
+
+def test_the_search_for_due_todos_adds_10_buffers_per_queue(large: Session) -> None:
+    """A claim searches if the last search was over half a second ago, so on a quiet endpoint every claim does."""
+    buffers = []
+    for _ in range(5):
+        large.execute("select advance_hints(), advance_clock('1 second')")
+        large.rows("select claim_next('agent', 'worker')")  # Moving the clock resets the plans.
+        buffers.append(measure(large, "claim_next('agent', 'worker')")[0])
+    assert min(buffers) <= 60 + 14 * len(QUEUES)
 
 
 def test_a_claim_does_not_read_the_todos_of_other_assignees(large: Session) -> None:
