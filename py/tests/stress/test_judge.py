@@ -10,19 +10,19 @@ DEFECTS = {  # the violation, the function, a part of its text, and the replacem
     "todos are not stored": (
         "lost",
         "find_or_insert_todo",
-        "return v_result;",
-        "delete from todos where id = p_todo.id and random() < 0.2; return v_result;",
+        "return v_stored;",
+        "delete from todos where id = p_todo.id and random() < 0.2; return v_stored;",
     ),
     "leases end early": (
         "two holders at a time",
         "lock_next",
         "begin",
-        """begin perform move_due_rows(p_endpoint, array(
-            select ctid from todos where status = 'claimed' and claims = 1 for update skip locked));""",
+        """begin perform requeue_todos(p_endpoint, array(
+            select id from todos where status = 'claimed' and claims = 1 for update skip locked));""",
     ),
     "lease tokens are ignored": ("stale completion accepted", "is_claimed_by", "nullif(p_lease_token, '')", "null"),
-    "one more in flight": ("over budget", "read_budget", "count(*)", "count(*) - 1"),
-    "one more in a window": ("over budget", "read_window", "select w.used", "select w.used - 1"),
+    "one more in flight": ("over budget", "compute_budget", "count(*)", "count(*) - 1"),
+    "one more in a window": ("over budget", "compute_budget", "window - v_budget.used", "window - v_budget.used + 1"),
 }
 
 
