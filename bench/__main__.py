@@ -6,9 +6,9 @@ from itertools import groupby
 from statistics import median
 from typing import NamedTuple
 
+from bench.http import measure_http
 from bench.measure import Load, measure_in_turn, running_server
 from bench.rows import ROWS, Row
-from servers import PACKAGES
 
 
 class Result(NamedTuple):
@@ -39,9 +39,8 @@ def measure_together(rows: list[Row], options: argparse.Namespace) -> list[Resul
     return [Result(row, rounds) for row in rows]
 
 
-def print_table(results: list[Result]) -> None:
-    header = ["todos per second", "clients", "Switchboard", "compared with", "ratio (range)", "goal"]
-    lines = [header, ["---"] * len(header)]
+def to_table(results: list[Result]) -> list[list[str]]:
+    lines = [["todos per second", "clients", "Switchboard", "compared with", "ratio (range)", "goal"]]
     for result in results:
         row, ratios = result.row, result.ratios
         others = "; ".join(
@@ -52,6 +51,12 @@ def print_table(results: list[Result]) -> None:
         ratio = f"{median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
         goal = f"{row.goal}, missed" if result.missed else str(row.goal or "none")
         lines.append([row.title, str(row.clients), result.format_rate(row.ours), others, ratio, goal])
+    return lines
+
+
+def print_table(table: list[list[str]]) -> None:
+    lines = [table[0], ["---"] * len(table[0]), *table[1:]]
+    print()
     widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
     for line in lines:
         print("|", " | ".join(map(str.ljust, line, widths)), "|")
@@ -59,7 +64,7 @@ def print_table(results: list[Result]) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="bench", description=__doc__)
-    names = list(dict.fromkeys(row.name for row in ROWS))
+    names = [*dict.fromkeys(row.name for row in ROWS), "http"]
     parser.add_argument("--rows", nargs="+", choices=names, default=names, metavar="ROW", help=", ".join(names))
     parser.add_argument("--rounds", type=int, default=5, help="rounds for each row (default: 5)")
     parser.add_argument(
@@ -69,16 +74,18 @@ def main() -> None:
     options = parser.parse_args()
     if min(options.rounds, options.seconds, options.scale) < 1:
         parser.error("numbers must be at least 1")
-    if not PACKAGES["postgresql-15"].exists():
-        sys.exit("The benchmark needs PostgreSQL 15. On Debian 12: apt-get install postgresql-15")
 
     results: list[Result] = []
     with running_server():
         for (name, _), rows in groupby(ROWS, lambda row: (row.name, row.clients)):
             if name in options.rows:
                 results += measure_together(list(rows), options)
-    print_table(results)
-    sys.exit(1 if any(result.missed for result in results) else 0)
+        tables = [to_table(results)] if results else []
+        if "http" in options.rows:
+            tables += measure_http(options.rounds, options.seconds, options.scale)
+    for table in tables:
+        print_table(table)
+    sys.exit(1 if any(goal.endswith("missed") for table in tables for *_, goal in table) else 0)
 
 
 if __name__ == "__main__":

@@ -18,9 +18,9 @@ import httpx2
 import psycopg
 from psycopg.types.json import Jsonb
 
-from servers import DEBIAN, Server, lock
+from servers import Server, lock
 from switchboard.board.pages import PAGES
-from switchboard.cli.migrate import migrate
+from switchboard.migrations import migrate
 
 FOLDER = Path(__file__).parent
 DATABASE = Server("board")
@@ -115,7 +115,7 @@ async def open_tabs(tabs: dict[httpx2.AsyncClient, str]) -> AsyncIterator[None]:
 async def start_workers(*options: str) -> asyncio.subprocess.Process:
     common = "--no-vacuum", "--protocol=prepared", "--client=4", f"--file={FOLDER / 'scripts/board.sql'}"
     return await asyncio.create_subprocess_exec(
-        DEBIAN / "bin/pgbench", *common, *options, DATABASE.url(), stdout=subprocess.PIPE
+        DATABASE.programs / "pgbench", *common, *options, DATABASE.url(), stdout=subprocess.PIPE
     )
 
 

@@ -16,8 +16,9 @@ import psycopg
 from bench.contenders import SWITCHBOARD
 from bench.measure import SERVER as SHARD
 from bench.measure import SETTINGS, count, execute, fill
-from servers import DEBIAN, PACKAGES, ROOT, Server, lock
+from servers import ROOT, Server, lock
 from switchboard.cluster.shards import add_shard, open_cluster
+from tools import find, how_to_get
 
 PROXY = Server("bench-proxy")
 SHARD_COUNT = 4  # for the calculation
@@ -87,7 +88,7 @@ def measure(row: Row, url: str) -> Cost:
     script = ROOT / f"bench/scripts/switchboard_{row.script}.sql"
     options = ["--no-vacuum", "--protocol=prepared", f"--transactions={row.repeats}", "-Dqueues={bench}", "--file=-"]
     done, before = count("switchboard", SWITCHBOARD.count_done), read_counters()
-    output = subprocess.check_output([DEBIAN / "bin/pgbench", *options, url], input=script.read_text(), text=True)
+    output = subprocess.check_output([PROXY.programs / "pgbench", *options, url], input=script.read_text(), text=True)
     used = [end - start for start, end in zip(before, read_counters(), strict=True)]
     if count("switchboard", SWITCHBOARD.count_done) - done != row.batch_size * row.repeats:
         sys.exit(f"{row.title}: the shard does not show all of the work.")
@@ -133,8 +134,8 @@ def main() -> None:
     rounds = parser.parse_args().rounds
     if rounds < 1:
         parser.error("--rounds must be at least 1")
-    if not PACKAGES["postgresql-15-plproxy"].exists():
-        sys.exit("The benchmark needs PL/Proxy. On Debian 12: apt-get install postgresql-15-plproxy")
+    if not find("PL/Proxy"):
+        sys.exit(f"The benchmark needs PL/Proxy: {how_to_get('PL/Proxy')}")
     with running_cluster():
         results = {row: measure_in_turn(row, rounds) for row in ROWS}
     print_costs(results)

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import psycopg
 
 from servers import ROOT
-from switchboard.cli.migrate import migrate
+from switchboard.migrations import migrate
 
 QUEUES = ("bench", "second", "third", "fourth", "fifth")
 

@@ -17,7 +17,7 @@ from uuid import uuid4
 import psycopg
 
 from bench.contenders import CONTENDERS, QUEUES, Contender
-from servers import DEBIAN, Server, lock
+from servers import Server, lock
 
 SERVER = Server("bench")
 # Commits are durable. Vacuums and checkpoints run between the rounds, so that nobody pays for another's work.
@@ -97,7 +97,7 @@ def measure_rate(load: Load, database: str, clients: int, seconds: int) -> float
     query = load.contender.count_pending if creates else load.contender.count_done
     before = count(database, query)
     command = [
-        str(DEBIAN / "bin/pgbench"),
+        str(SERVER.programs / "pgbench"),
         "--no-vacuum",
         "--protocol=prepared",
         "--log",

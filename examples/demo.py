@@ -2,6 +2,7 @@
 
 import asyncio
 import hmac
+import importlib
 import json
 import os
 import shutil
@@ -9,15 +10,14 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 import httpx2
 import psycopg
-from mcp import Client
-from mcp.client.streamable_http import streamable_http_client
 
+KEPT_SETTINGS = {"SWITCHBOARD_CACHE_DIR", "SWITCHBOARD_CONDA_CHANNEL", "SWITCHBOARD_POSTGRES_VERSION"}
 EVENT = {
     "action": "opened",
     "issue": {"number": 42, "title": "The export drops the last row"},
@@ -54,6 +54,9 @@ def deliver(url: str, secret: str) -> str:
 
 
 async def drain(url: str, credential: str) -> None:
+    from mcp import Client
+    from mcp.client.streamable_http import streamable_http_client
+
     async with (
         httpx2.AsyncClient(headers={"Authorization": f"Bearer {credential}"}, trust_env=False) as http,
         Client(streamable_http_client(url, http_client=http)) as client,
@@ -76,15 +79,22 @@ async def drain(url: str, credential: str) -> None:
 @contextmanager
 def temporary_server() -> Iterator[dict[str, str]]:
     with tempfile.TemporaryDirectory() as folder:
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("SWITCHBOARD_")}
-        environment |= {"SWITCHBOARD_DATA_DIR": folder, "SWITCHBOARD_PORT": "0"}
+        environment = {
+            name: value
+            for name, value in os.environ.items()
+            if not name.startswith("SWITCHBOARD_") or name in KEPT_SETTINGS
+        }
+        environment |= {"SWITCHBOARD_DATA_DIR": folder, "SWITCHBOARD_PORT": "0", "SWITCHBOARD_LOG_LEVEL": "error"}
         command = [sys.executable, "-m", "switchboard", "up", "--json"]
-        process = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        process = subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True)
         try:
+            importlib.import_module("mcp")  # takes seconds, so do it while the server starts
             assert process.stdout
-            if not (details := process.stdout.readline()):
-                sys.exit(process.communicate()[1])
-            yield json.loads(details)
+            details = json.loads(process.stdout.readline() or "{}")
+            if "mcp_url" not in details:
+                process.wait()
+                sys.exit(details.get("error", {}).get("message", "The server did not start."))
+            yield details
         finally:
             process.terminate()
             process.wait()
@@ -92,4 +102,5 @@ def temporary_server() -> Iterator[dict[str, str]]:
 
 
 if __name__ == "__main__":
-    main()
+    with suppress(KeyboardInterrupt):
+        main()

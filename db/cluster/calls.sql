@@ -107,5 +107,5 @@ language sql
 as $$
     select shard from unnest(shard_names()) shard,
     switchboard_remote.run(shard, 'list_humans', '{}', null, null) response
-    order by jsonb_array_length(response->'humans'), shard limit 1
+    order by response->'total', shard limit 1
 $$;

@@ -1,48 +1,46 @@
 -- Calls that go to all shards. Background work skips a shard that cannot be reached, so that the others continue.
 -- Lists and metrics fail instead, because they would be incomplete.
 
-drop function if exists switchboard_private.merge_answers, switchboard_private.merge_problems;  -- as they were in 1.0
+-- As they were in 1.0.
+drop function if exists
+    switchboard_private.merge_answers, switchboard_private.merge_problems, switchboard_private.sort_field;
 
 -- Merges the shards' responses to an operation: lists are combined and sorted, and numbers are added up.
 create or replace function switchboard_private.merge_responses(p_arguments jsonb, p_responses jsonb[]) returns jsonb
 language plpgsql
 as $$
 declare
-    v_limit    integer := case jsonb_typeof(p_arguments->'limit')
-                              when 'number' then least((p_arguments->'limit')::numeric, 200) else 50 end;
-    v_has_more boolean := exists (select from unnest(p_responses) response where response ? 'next_before');
-    v_merged   jsonb   := '{}';
-    v_items    jsonb[];
-    v_name     text;
+    v_limit  integer := case jsonb_typeof(p_arguments->'limit')
+                            when 'number' then least((p_arguments->'limit')::numeric, 200) else 50 end;
+    v_merged jsonb   := '{}';
+    v_by_id  boolean;
+    v_items  jsonb[];
+    v_length integer;  -- of the shortest page that has a next one; the order is not known beyond it
+    v_name   text;
 begin
     if p_responses[1] ? 'problems' then
         return merge_problems(p_responses, v_limit);
     end if;
-    for v_name in select jsonb_object_keys(p_responses[1] - 'next_before') loop
-        if jsonb_typeof(p_responses[1]->v_name) = 'number' then
+    for v_name in select distinct jsonb_object_keys(response - 'next_before') from unnest(p_responses) response loop
+        if v_name = 'truncated' then
+            v_merged[v_name] := 'true';
+        elsif jsonb_typeof(p_responses[1]->v_name) = 'number' then
             v_merged[v_name] := (select to_jsonb(sum((response->v_name)::numeric)) from unnest(p_responses) response);
-            continue;
-        end if;
-        v_items := array(select jsonb_array_elements(response->v_name) from unnest(p_responses) response);
-        if v_name in ('todos', 'events', 'audit', 'refused_deliveries') then  -- these lists have pages
-            v_items := array(select item from unnest(v_items) item
-                             order by case when p_arguments->>'sort' = 'oldest' then (item->>'id')::uuid end,
-                                      (item->>'id')::uuid desc);
-            v_limit := least(v_limit, (  -- a shard ends its page early if the todos are large
-                select min(jsonb_array_length(response->v_name)) from unnest(p_responses) response
-                where response ? 'next_before'));
-            if v_has_more or cardinality(v_items) > v_limit then
-                v_items := v_items[:v_limit];
-                v_merged['next_before'] := v_items[v_limit]->'id';
-            end if;
         elsif v_name = 'jobs' then
-            v_items := array(select to_jsonb(j) from switchboard.jobs j order by j.name);
+            v_merged[v_name] := to_jsonb(array(select j from switchboard.jobs j order by j.name));
         else
-            v_items := array(select item from unnest(v_items) with ordinality listed (item, position)
-                             order by item->>sort_field(v_name) collate "C", position
-                             limit case when v_name in ('claims', 'questions') then v_limit end);
+            v_by_id := v_name in ('todos', 'events', 'audit', 'refused_deliveries');
+            v_items := array(
+                select item from unnest(p_responses) response, jsonb_array_elements(response->v_name) item
+                order by case when not v_by_id or p_arguments->>'sort' = 'oldest'
+                              then page_key(v_name, item) end collate "C",
+                         (item->>'id')::uuid desc, item->>'waiting_since', item->'count' desc);
+            select min(jsonb_array_length(response->v_name)) into v_length from unnest(p_responses) response
+            where response ? 'next_before';
+            v_limit  := case when v_by_id or v_name in ('claims', 'questions') then v_limit end;
+            v_merged := v_merged || case when p_responses[1] ? 'jobs' then first_items(v_name, v_items)
+                else first_page(v_name, v_items, least(v_length, v_limit), v_length is not null) end;
         end if;
-        v_merged[v_name] := to_jsonb(v_items);
     end loop;
     return v_merged;
 end $$;
@@ -59,15 +57,6 @@ as $$
         'total', sum((response->'total')::integer) - (select count(*) from repeated),
         'problems', rank_problems(array(table problems except all table repeated), p_limit))
     from unnest(p_responses) response
-$$;
-
-
-create or replace function switchboard_private.sort_field(p_list text) returns text
-language sql immutable
-as $$
-    select coalesce('{"humans": "name", "endpoints": "slug", "queues": "endpoint", "totals": "endpoint",
-                      "claims": "claimed_at", "questions": "asked_at", "stalled_queues": "waiting_since"
-                     }'::jsonb->>p_list, 'created_at')
 $$;
 
 
@@ -111,6 +100,11 @@ end $$;
 create or replace function switchboard_private.proxy_due_jobs() returns setof text
 language sql
 as $$ select distinct job from reachable_shards() shard, switchboard_remote.due_jobs(shard) job order by job $$;
+
+
+create or replace function switchboard_private.proxy_list_fingerprints() returns setof bytea
+language sql
+as $$ select switchboard_remote.list_fingerprints(shard) from reachable_shards() shard $$;
 
 
 create or replace function switchboard_private.proxy_list_secrets()

@@ -39,7 +39,7 @@ to switchboard_cron, switchboard_app;
 
 grant execute on function
     authenticate, call, find_webhook, receive_delivery, refuse_delivery, take_doorbell, take_hook_calls,
-    close_doorbell, finish_hook_call, sign_in, sign_out, open_task, call_task
+    close_doorbell, finish_hook_call, sign_in, sign_out, open_task, call_task, list_fingerprints
 to switchboard_server, switchboard_admin;
 
 grant execute on function

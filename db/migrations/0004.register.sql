@@ -1,6 +1,6 @@
 -- depends: 0003.server-schema
 --
--- The register is now a data file of the package. The table keeps what SQL needs of it, and post-apply.py fills it.
+-- The register is now a data file of the package. The table keeps what SQL needs of it, and `migrate` fills it.
 
 set local search_path = switchboard_private;
 
@@ -14,6 +14,7 @@ create table operations (
     result_name     text,
     description     text not null,
     arguments       jsonb not null,
+    limits          jsonb not null,
     required        text[] not null,
     agent_arguments jsonb,
     agent_required  text[]
@@ -24,6 +25,7 @@ comment on column operations.target is 'What the arguments name, and so how the 
 comment on column operations.result_name is
 'If set, the response has the result of the public function under this key.';
 comment on column operations.arguments is 'The name and type of each argument.';
+comment on column operations.limits is 'The most characters of each string, and the most items of each array.';
 comment on column operations.agent_arguments is 'Those that an agent may pass. Null if it cannot be granted.';
 
 alter table tasks rename answer to response;

@@ -22,16 +22,17 @@ comment on column endpoints.has_notify_hooks is 'Whether it has a hook for todo.
 
 comment on table credentials is 'An endpoint''s credential, or a person''s token, sign-in link or board session.';
 comment on column credentials.digest is 'The hash of the secret.';
-comment on column credentials.parent_id is 'The token that started this session.';
-comment on column credentials.identity_id is 'The identity that started this session.';
+comment on column credentials.parent_id is 'The token with which this session or token was made. It ends with it.';
+comment on column credentials.identity_id is 'The identity that this session or token goes back to. It ends with it.';
 comment on column credentials.last_used_at is 'Up to a minute late.';
 
 comment on table bound_logins is 'The database logins that act as an endpoint.';
 comment on column bound_logins.login_role is 'Ensures that a new role with the same name is not bound.';
 
 comment on table audit_log is 'Who changed what.';
-comment on column audit_log.endpoint_id is 'Null for changes of operator tokens, which are never pruned.';
-comment on column audit_log.actor is 'agent:<slug>, operator:<name> or administrator:<login>.';
+comment on column audit_log.endpoint_id is 'Null for changes of people and their access, which are kept for a year.';
+comment on column audit_log.actor is
+'agent:<slug>, operator:<name> (<token, link, identity or login>), administrator:<login> or login:<login>.';
 comment on column audit_log.subject is 'A queue or an id.';
 
 comment on table attempts is 'Ended attempts. The attempt that completed a todo stays in the todo''s row.';

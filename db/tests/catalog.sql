@@ -55,7 +55,8 @@ create temp table allowed (roles, names) as values
         retire_endpoints, aggregate_statistics, prune, refresh_scan_hints, due_jobs}'),
     ('{admin,server,app}', '{answer}'),
     ('{admin,server}', '{authenticate, call, find_webhook, receive_delivery, refuse_delivery,
-        take_doorbell, close_doorbell, take_hook_calls, finish_hook_call, sign_in, sign_out, open_task, call_task}'),
+        take_doorbell, close_doorbell, take_hook_calls, finish_hook_call, sign_in, sign_out, open_task, call_task,
+        list_fingerprints}'),
     ('{admin}', '{run, create_human, vend_endpoint, update_endpoint, rotate_credential, revoke_endpoint, bind_login,
         unbind_login, set_admission_policy, clear_admission_policy, pause_queue, resume_queue, list_secrets,
         replace_secret}');

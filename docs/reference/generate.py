@@ -10,8 +10,8 @@ import psycopg
 from psycopg.rows import dict_row
 
 from servers import Server
-from switchboard.cli.migrate import migrate
 from switchboard.errors import CODES
+from switchboard.migrations import migrate
 from switchboard.register import OPERATIONS, Json, Operation
 
 NOTICE = "<!-- Written by `make docs`. Do not edit. -->"

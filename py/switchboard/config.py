@@ -1,6 +1,7 @@
 """Settings, read from the environment variables SWITCHBOARD_* or from files. docs/operations.md describes each."""
 
 import os
+from ipaddress import IPv4Network, IPv6Network, ip_network
 from pathlib import Path
 from typing import Literal
 
@@ -10,9 +11,14 @@ from pydantic import Field, HttpUrl, field_validator
 from pydantic_settings import BaseSettings, SettingsConfigDict
 
 from switchboard.crypto import Keyring
-from switchboard.webhooks.addresses import parse_networks
 
 SECRETS_DIR = os.environ.get("CREDENTIALS_DIRECTORY", "/run/secrets")  # where systemd and Docker put secret files
+
+Networks = list[IPv4Network | IPv6Network]
+
+
+def parse_networks(text: str) -> Networks:
+    return [ip_network(network) for network in text.replace(",", " ").split()]
 
 
 class Settings(BaseSettings):
@@ -42,6 +48,9 @@ class Settings(BaseSettings):
     oidc_client_id: str = ""
     oidc_client_secret: str = Field(default="", repr=False)
     data_dir: Path = Path(".switchboard")
+    postgres_version: int | None = Field(default=None, ge=15)
+    cache_dir: Path | None = None
+    conda_channel: str = Field(default="conda-forge", repr=False)
 
     @property
     def base_url(self) -> str:

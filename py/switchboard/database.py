@@ -5,9 +5,12 @@ import json
 import logging
 import math
 import re
-from functools import partial
-from typing import Any
-from weakref import WeakSet, WeakValueDictionary
+import select
+import sys
+import time
+from contextlib import AsyncExitStack
+from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary, WeakSet, WeakValueDictionary
 
 import psycopg
 from psycopg import AsyncConnection, AsyncCursor
@@ -32,13 +35,27 @@ CONNECTION_DEFAULTS = {
 # PostgreSQL refuses \u0000 (22P05), and NaN or half a surrogate pair (22P02). psycopg refuses NUL without a SQLSTATE.
 UNSTORABLE = {"22P05", "22P02", None}
 IS_PROXY = "select to_regnamespace('switchboard_remote') is not null"
+DIGITS_TO_ZERO = bytes.maketrans(b"123456789", b"0" * 9)
+
+Row = tuple[Any, ...]
+
+
+class Share(NamedTuple):
+    """Whose part of the server's capacity a request uses."""
+
+    person_id: str
+    endpoint_id: str = ""  # empty for an operator
+
+
+ANONYMOUS = Share("")
 
 
 class Database:
     def __init__(self, url: str, pool_size: int, timeout_seconds: int = 10, listen_url: str = "") -> None:
         self._timeout_seconds = timeout_seconds
-        self._shares: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
+        self._shares: WeakValueDictionary[Share | str, asyncio.Semaphore] = WeakValueDictionary()
         self._behind_pooler: WeakSet[AsyncConnection] = WeakSet()
+        self._used_at: WeakKeyDictionary[AsyncConnection, float] = WeakKeyDictionary()
         self._url = url
         self._listen_url = listen_url
         self.pool = AsyncConnectionPool(
@@ -52,11 +69,15 @@ class Database:
             open=False,
         )
 
-    async def rows(self, query: QueryNoTemplate, *parameters: object) -> list[tuple[Any, ...]]:
+    async def rows(self, query: QueryNoTemplate, *parameters: object, share: Share | None = None) -> list[Row]:
         try:
             # statement_timeout comes first. This timeout is for a server that has stopped responding.
-            async with asyncio.timeout(2 * self._timeout_seconds), self.pool.connection() as connection:
+            async with asyncio.timeout(2 * self._timeout_seconds), AsyncExitStack() as stack:
+                if share:
+                    await self._wait_for_share(share, stack)
+                connection = await stack.enter_async_context(self.pool.connection())
                 cursor = await self._execute(connection, query, parameters)
+                self._used_at[connection] = time.monotonic()
                 return await cursor.fetchall()
         except psycopg.errors.InsufficientPrivilege:
             login = Identifier(connection.info.user).as_string()
@@ -65,21 +86,8 @@ class Database:
         except (psycopg.Error, TimeoutError) as error:
             raise to_api_error(error) from None
 
-    async def value(self, query: QueryNoTemplate, *parameters: object) -> Any:
-        return (await self.rows(query, *parameters))[0][0]
-
-    async def value_within_share(self, endpoint_id: str, query: QueryNoTemplate, *parameters: object) -> Any:
-        """Like value, but one endpoint gets at most half of the pool, so that its slow calls leave room for others."""
-        share = self._shares.setdefault(endpoint_id, asyncio.Semaphore(max(self.pool.max_size // 2, 1)))
-        try:
-            async with asyncio.timeout(POOL_WAIT_SECONDS):
-                await share.acquire()
-        except TimeoutError as error:
-            raise to_api_error(error) from None
-        try:
-            return await self.value(query, *parameters)
-        finally:
-            share.release()
+    async def value(self, query: QueryNoTemplate, *parameters: object, share: Share | None = None) -> Any:
+        return (await self.rows(query, *parameters, share=share))[0][0]
 
     async def connect_for_listen(self, shard_address: str = "") -> AsyncConnection:
         """Open a connection for LISTEN, outside the pool."""
@@ -92,6 +100,13 @@ class Database:
         """In transaction mode, a pooler would send the notifications to other clients. Its mode cannot be detected."""
         return bool(self._listen_url) or not await is_behind_pooler(connection)
 
+    async def _wait_for_share(self, share: Share, stack: AsyncExitStack) -> None:
+        """An endpoint gets at most half of the pool and a person three quarters, which leaves room for others."""
+        async with asyncio.timeout(POOL_WAIT_SECONDS):
+            for key, part in (share, 0.5), (share.person_id, 0.75):
+                size = max(int(self.pool.max_size * part), 1)
+                await stack.enter_async_context(self._shares.setdefault(key, asyncio.Semaphore(size)))
+
     async def _execute(self, connection: AsyncConnection, query: QueryNoTemplate, parameters: Params) -> AsyncCursor:
         if connection not in self._behind_pooler:
             return await connection.execute(query, parameters)
@@ -102,7 +117,7 @@ class Database:
             return await connection.execute(query, parameters)
 
     async def _configure(self, connection: AsyncConnection) -> None:
-        set_json_loads(partial(json.loads, parse_int=parse_number, parse_float=parse_number), connection)
+        set_json_loads(parse_json, connection)
         if await is_behind_pooler(connection):
             self._behind_pooler.add(connection)
             return
@@ -110,11 +125,20 @@ class Database:
         await connection.execute("select set_config('statement_timeout', %s, false)", [f"{self._timeout_seconds}s"])
 
     async def _check(self, connection: AsyncConnection) -> None:
+        """Save the round trip if the connection has just worked, and PostgreSQL has not closed it since."""
+        if time.monotonic() < self._used_at.get(connection, 0) + 1 and not has_input(connection):
+            return
         try:
             await self.pool.check_connection(connection)
         except psycopg.Error:
             await self.pool.drain()  # after a restart of PostgreSQL, the other connections are broken too
             raise
+
+
+def has_input(connection: AsyncConnection) -> bool:
+    sockets = select.poll()
+    sockets.register(connection, select.POLLIN)
+    return bool(sockets.poll(0))
 
 
 async def is_behind_pooler(connection: AsyncConnection) -> bool:
@@ -138,8 +162,15 @@ def shard_url(proxy_url: str, address: str) -> str:
     return make_conninfo(address, **{key: value for key, value in conninfo_to_dict(proxy_url).items() if key in keys})
 
 
-def parse_number(text: str) -> int | float | str:
+def parse_json(text: str | bytes) -> Any:
     """jsonb stores numbers that are too large for most JSON parsers. Pass those on as strings."""
+    data = text.encode() if isinstance(text, str) else text
+    if b"0" * sys.float_info.max_10_exp in data.translate(DIGITS_TO_ZERO):
+        return json.loads(data, parse_int=parse_number, parse_float=parse_number)
+    return json.loads(data)  # much faster
+
+
+def parse_number(text: str) -> int | float | str:
     if math.isinf(float(text)):
         return text
     return float(text) if "." in text else int(text)

@@ -1,12 +1,13 @@
 """Runs an operation of the register, and adds what the database cannot know: secrets and the server's address."""
 
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Any
 
 from psycopg.types.json import Jsonb
 
 from switchboard.crypto import Keyring, generate_signing_secret
-from switchboard.database import Database
+from switchboard.database import ANONYMOUS, Database, Share, parse_json
 from switchboard.errors import ApiError
 from switchboard.register import OPERATIONS
 from switchboard.register import Json as Json
@@ -23,10 +24,15 @@ class Caller:
 
     credential: str = field(repr=False)
     id: str
+    person_id: str
     name: str
     kind: str  # of the credential: endpoint, token or session
     channels: bool
     operations: list[str]  # those that it may call
+
+    @property
+    def share(self) -> Share:
+        return Share(self.person_id, self.id if self.kind == "endpoint" else "")
 
     def check(self, operation: str, arguments: Json) -> Json:
         """Return the checked arguments, or raise ApiError. The database checks the permission again."""
@@ -41,13 +47,17 @@ class Operations:
     database: Database
     keyring: Keyring
     base_url: str
+    count_response: Callable[[Share, bytes], Awaitable[None]]  # raises ApiError after too many large ones
 
-    async def authenticate(self, credential: str, slug: str | None = None) -> Caller | None:
-        """Check the credential of an endpoint or, without a slug, an operator's token or session."""
+    async def authenticate(
+        self, credential: str, kind: str, share: Share = ANONYMOUS, slug: str | None = None
+    ) -> Caller | None:
+        """Check an operator's token or session, or the credential of the endpoint with this slug."""
         if "\0" in credential + (slug or ""):
             return None
-        found = await self.database.value("select switchboard_server.authenticate(%s, %s)", credential, slug)
-        return Caller(credential, **found) if found else None
+        query = "select switchboard_server.authenticate(%s, %s)"
+        found = await self.database.value(query, credential, slug, share=share)
+        return Caller(credential, **found) if found and found["kind"] == kind else None
 
     async def call(self, caller: Caller, operation: str, arguments: Json) -> Json:
         """Return the operation's response, or {"error": ...}."""
@@ -57,17 +67,14 @@ class Operations:
             if OPERATIONS[operation].needs_secret:
                 arguments, secret = split_signing_secret(arguments)
             encrypted = self.keyring.encrypt(secret) if secret else None
-            response = await self.database.value_within_share(
-                caller.id,
-                "select switchboard_server.call(%s, %s, %s, %s)",
-                caller.credential,
-                operation,
-                Jsonb(arguments),
-                encrypted,
-            )
+            query = "select switchboard_server.call(%s, %s, %s, %s)::text"
+            parameters = caller.credential, operation, Jsonb(arguments), encrypted
+            response = (await self.database.value(query, *parameters, share=caller.share)).encode()
+            if OPERATIONS[operation].http_method == "GET":  # after a change, the caller must get the response
+                await self.count_response(caller.share, response)
         except ApiError as error:
             return error.body()
-        return add_secret_and_url(response, secret, self.base_url)
+        return add_secret_and_url(parse_json(response), secret, self.base_url)
 
 
 def add_secret_and_url(response: Json, secret: str | None, base_url: str) -> Json:
@@ -93,5 +100,6 @@ def order_keys(value: Any) -> Any:
     if isinstance(value, list):
         return [order_keys(item) for item in value]
     if isinstance(value, dict):
-        return {key: order_keys(value[key]) for key in sorted(value, key=lambda key: KEY_ORDER.get(key, 0))}
+        keys = sorted(value, key=lambda key: KEY_ORDER.get(key, 0))
+        return {key: value[key] if key in ("payload", "result") else order_keys(value[key]) for key in keys}
     return value

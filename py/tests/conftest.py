@@ -3,12 +3,15 @@
 import secrets
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from pathlib import Path
 
 import psycopg
 import pytest
 
-from servers import EXTENSIONS, ROOT, Server, lock
-from switchboard.cli.migrate import migrate
+from image import Container, run_container
+from servers import ROOT, Server, lock, main_version
+from switchboard.migrations import migrate
+from tools import find
 
 SETTINGS = {"fsync": "off", "full_page_writes": "off", "max_connections": "150", "shared_buffers": "256MB"}
 CRON_SETTINGS = {
@@ -51,11 +54,15 @@ class Run:
 
 
 @pytest.fixture(scope="session")
-def postgres(pytestconfig: pytest.Config) -> Server:
-    version = pytestconfig.getoption("postgres")
-    server = Server(str(version), version)
-    server.start(SETTINGS | CRON_SETTINGS if version == 15 else SETTINGS)
-    return server
+def postgres(request: pytest.FixtureRequest) -> Iterator[Server | Container]:
+    """options.py chooses the server for each test."""
+    if request.param == "image":
+        with run_container(SETTINGS | {"cron.database_name": "postgres"}) as container:
+            yield container
+    else:
+        server = Server(str(request.param), request.param)
+        server.start(SETTINGS | CRON_SETTINGS if server.version == main_version() and find("pg_cron") else SETTINGS)
+        yield server
 
 
 @pytest.fixture(scope="session")
@@ -88,10 +95,14 @@ def helpers_template(postgres: Server, current_run: Run, migrated_template: str)
 def install_helpers(url: str) -> None:
     with psycopg.connect(url) as connection:
         connection.execute("set check_function_bodies = off")  # A proxy lacks the tables that some helpers use.
-        for schema, script in ("tap", EXTENSIONS / "pgtap.sql"), ("tests", ROOT / "db/tests/helpers.sql"):
-            connection.execute(f"create schema {schema}; grant usage on schema {schema} to public")
-            connection.execute(f"set search_path = {schema}, switchboard, switchboard_server, tap")
-            connection.execute(script.read_bytes())
+        connection.execute("create schema tap; create schema tests; grant usage on schema tap, tests to public")
+        connection.execute("set search_path = tap")
+        if pgtap := find("pgTAP"):
+            connection.execute(Path(pgtap).read_bytes())
+        elif connection.execute("select from pg_available_extensions where name = 'pgtap'").rowcount:
+            connection.execute("create extension pgtap")
+        connection.execute("set search_path = tests, switchboard, switchboard_server, tap")
+        connection.execute((ROOT / "db/tests/helpers.sql").read_bytes())
 
 
 @pytest.fixture
@@ -110,7 +121,7 @@ def database_url(postgres: Server, current_run: Run, migrated_template: str) -> 
 
 @pytest.fixture
 def helpers_database_url(postgres: Server, current_run: Run, helpers_template: str) -> Iterator[str]:
-    """Like database_url, with pgTAP and db/tests/helpers.sql on the search path."""
+    """Like database_url, with db/tests/helpers.sql and, if it is there, pgTAP on the search path."""
     with current_run.database(helpers_template) as name:
         current_run.connection.execute(
             f"alter database {name} set search_path = switchboard, switchboard_server, tests, tap, public"
@@ -133,12 +144,12 @@ def cron_database_url(postgres: Server, current_run: Run) -> Iterator[str]:
 
 
 @pytest.fixture
-def create_login(current_run: Run, migrated_template: str) -> Callable[[str], str]:
+def create_login(postgres: Server, current_run: Run, migrated_template: str) -> Callable[[str], str]:
     """Creates a member of a role and returns its name. Fixed names would collide with other runs."""
 
     def create(role: str) -> str:
         name = current_run.new_name()
-        current_run.connection.execute(f"create role {name} login in role {role}")
+        current_run.connection.execute(f"create role {name} login password '{postgres.password}' in role {role}")
         return name
 
     return create

@@ -5,14 +5,14 @@ import subprocess
 
 import pytest
 
-from servers import DEBIAN, ROOT
+from servers import ROOT, Server
 
 
 @pytest.mark.parametrize("page", ["docs/sql.md", "docs/budgets.md"])
-def test_sql_examples_run_after_those_of_the_readme(page: str, database_url: str) -> None:
+def test_sql_examples_run_after_those_of_the_readme(page: str, postgres: Server, database_url: str) -> None:
     text = (ROOT / "README.md").read_text() + (ROOT / page).read_text()
     script = "select switchboard.create_human('me');" + "".join(re.findall(r"```sql\n(.*?)```", text, re.DOTALL))
-    command = [str(DEBIAN / "bin/psql"), "--no-psqlrc", "--set=ON_ERROR_STOP=on", database_url]
+    command = [postgres.programs / "psql", "--no-psqlrc", "--set=ON_ERROR_STOP=on", database_url]
     result = subprocess.run(command, input=script, capture_output=True, text=True)
     assert result.returncode == 0, result.stderr
     assert re.search(r"Review the release notes +\| done", result.stdout)

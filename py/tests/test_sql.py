@@ -8,7 +8,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from servers import DEBIAN, ROOT
+from servers import ROOT, find_programs, main_version
+from tools import find
 
 TESTS = ROOT / "db/tests"
 
@@ -23,6 +24,7 @@ def run(*command: str | Path, script: str) -> subprocess.CompletedProcess[str]:
     )
 
 
+@pytest.mark.needs("pgTAP")
 @pytest.mark.parametrize("file", find_tests("**/*.sql"))
 def test_pgtap(file: str, helpers_database_url: str) -> None:
     invariants = "reset session authorization; select tap.is_empty('table switchboard_private.violations');"
@@ -42,7 +44,7 @@ def run_pgtap(file: str, url: str, afterwards: str = "") -> None:
 
 def run_pgtap_script(script: str, url: str) -> None:
     options = ["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--set=ON_ERROR_STOP=on", "--file=-"]
-    result = run(DEBIAN / "bin/psql", *options, url, script=script)
+    result = run(find_programs(main_version()) / "psql", *options, url, script=script)
     failed = re.search(r"^ *(not ok|# Looks like you failed) \d", result.stdout, re.MULTILINE)
     finished = re.search(r"^1\.\.[1-9]", result.stdout, re.MULTILINE)
     if result.returncode != 0 or failed or not finished:
@@ -51,11 +53,12 @@ def run_pgtap_script(script: str, url: str) -> None:
         pytest.fail("\n".join(report) or result.stdout, pytrace=False)
 
 
+@pytest.mark.needs("isolationtester")
 @pytest.mark.parametrize("file", find_tests("isolation/*.spec"))
 def test_isolation(file: str, helpers_database_url: str, pytestconfig: pytest.Config) -> None:
     spec = TESTS / file
     expected = spec.with_suffix(".out")
-    result = run(DEBIAN / "lib/pgxs/src/test/isolation/isolationtester", helpers_database_url, script=spec.read_text())
+    result = run(find("isolationtester"), helpers_database_url, script=spec.read_text())
     if result.returncode != 0:
         pytest.fail(result.stdout, pytrace=False)
     if pytestconfig.getoption("update_expected"):
@@ -67,7 +70,7 @@ def test_isolation(file: str, helpers_database_url: str, pytestconfig: pytest.Co
         pytest.fail(difference, pytrace=False)
 
 
-@pytest.mark.postgres15
+@pytest.mark.needs("plpgsql_check")
 def test_functions_pass_plpgsql_check(database_url: str) -> None:
     with psycopg.connect(database_url) as connection:
         connection.execute("create extension plpgsql_check schema public")

@@ -19,10 +19,24 @@ begin
                 for no key update skip locked);
     return (
         select jsonb_build_object(
-            'id', coalesce(e.id, c.human_id), 'name', v_caller.name, 'kind', c.kind, 'channels', e.channels is true,
+            'id', coalesce(e.id, c.human_id), 'person_id', c.human_id, 'name', v_caller.name, 'kind', c.kind,
+            'channels', e.channels is true,
             'operations', coalesce(e.operations, array(select name from operations where access <> 'administrator')))
         from credentials c left join endpoints e on e.id = c.endpoint_id where c.digest = hash_token(p_credential));
 end $$;
+
+
+-- The first bytes of the digest of every credential and webhook URL. With them, the server refuses a flood of guesses
+-- without looking up each one.
+create or replace function switchboard_server.list_fingerprints() returns setof bytea
+language sql security definer
+set search_path = switchboard_private, pg_temp
+as $$
+    select substr(digest, 1, 4)
+    from (select digest from credentials
+          union all select unnest(array[token_digest, previous_digest]) from webhooks) secrets
+    where digest is not null
+$$;
 
 
 create or replace function switchboard.rotate_credential(
@@ -41,12 +55,16 @@ begin
     delete from credentials c where c.endpoint_id = v_endpoint.id and (v_grace = 0 or c.expires_at <= v_now);
     update credentials c set expires_at = least(c.expires_at, v_now + v_grace * interval '1 second')
     where c.endpoint_id = v_endpoint.id;
+    if (select count(*) from credentials c where c.endpoint_id = v_endpoint.id) > 100 then
+        perform raise_error('limit_exceeded', '100 old credentials still work; rotate without grace_seconds');
+    end if;
     return add_credential(v_endpoint);
 end $$;
 
 comment on function switchboard.rotate_credential is
 'Returns a new credential for an endpoint, shown only once. The old one stops working at once, or after p_grace_seconds
-(up to 7 days). Leases are not affected. Errors: invalid_argument, not_found, conflict (revoked or expired).';
+(up to 7 days). Leases are not affected. Errors: invalid_argument, not_found, conflict (revoked or expired),
+limit_exceeded (100 old credentials still work).';
 
 
 create or replace function switchboard.bind_login(p_endpoint text, p_login text, p_actor text default null)
@@ -115,68 +133,6 @@ as $$
 $$;
 
 
-create or replace function switchboard_private.op_create_token(p_request request) returns jsonb
-language plpgsql
-as $$
-declare
-    v_token      text        := 'sbo_' || new_token();
-    v_human      uuid        := requested_human(p_request);
-    v_expires_at timestamptz := p_request.arguments->>'expires_at';
-    v_latest     timestamptz;
-    v_id         uuid;
-begin
-    perform check_length('name', p_request.arguments->>'name', 100);
-    if v_expires_at <= switchboard_private.now() then
-        perform raise_invalid('expires_at', 'must be in the future');
-    end if;
-    select c.expires_at into v_latest from credentials c where c.id = (p_request.caller).token_id;
-    if not found and (p_request.caller).token_id is not null then
-        perform raise_error('unauthenticated', 'the token has just been revoked; use another one');
-    end if;
-    insert into credentials (kind, digest, human_id, name, created_at, expires_at)
-    values ('token', hash_token(v_token), v_human, p_request.arguments->>'name', switchboard_private.now(),
-            least(v_expires_at, v_latest))
-    returning id, expires_at into v_id, v_expires_at;
-    perform write_audit(p_request, v_id::text, p_human_id => v_human);
-    return jsonb_build_object('id', v_id, 'token', v_token, 'expires_at', v_expires_at);
-end $$;
-
-
-create or replace function switchboard_private.op_list_tokens(p_request request) returns jsonb
-language sql
-as $$
-    select jsonb_build_object('tokens', array(
-        select jsonb_build_object('id', c.id, 'name', c.name, 'created_at', c.created_at, 'expires_at', c.expires_at,
-                                  'last_used_at', c.last_used_at, 'human', h.name)
-        from credentials c join humans h on h.id = c.human_id
-        where h.id = any (people) and c.kind = 'token' order by c.created_at))
-    from listed_humans(p_request) people
-$$;
-
-
-create or replace function switchboard_private.op_revoke_token(p_request request) returns jsonb
-language sql
-as $$ select revoke_credential(p_request, 'token') $$;
-
-
-create or replace function switchboard_private.revoke_credential(p_request request, p_kind text) returns jsonb
-language plpgsql
-as $$
-declare
-    v_human uuid;
-begin
-    delete from credentials c
-    where c.id = p_request.id and c.kind = p_kind
-      and ((p_request.caller).role = 'administrator' or c.human_id = (p_request.caller).human_id)
-    returning c.human_id into v_human;
-    if not found then
-        perform raise_not_found(p_kind);
-    end if;
-    perform write_audit(p_request, p_request.id::text, p_human_id => v_human);
-    return jsonb_build_object('revoked', true);
-end $$;
-
-
 -- Null if the credential is unknown or expired, or its endpoint is not active.
 create or replace function switchboard_private.find_caller(p_credential text) returns caller
 language plpgsql
@@ -184,7 +140,9 @@ as $$
 begin
     return (
         select row(case when e.id is null then 'operator' else 'agent' end, coalesce(e.slug, h.name), h.id,
-                   case c.kind when 'token' then c.id else c.parent_id end)::caller
+                   case c.kind when 'token' then c.id else c.parent_id end, c.identity_id,
+                   case when e.id is null then credential_label(c) end,
+                   case when e.id is null then c.origin_ids || c.id end)::caller
         from credentials c join humans h on h.id = c.human_id left join endpoints e on e.id = c.endpoint_id
         where c.digest = hash_token(p_credential) and c.kind <> 'link'
           and (c.kind <> 'session' or session_end(c) > switchboard_private.now())

@@ -175,8 +175,8 @@ $$;
 create or replace function switchboard_private.op_list_endpoints(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('endpoints', array(
-        select endpoint_json(e) from endpoints e where e.id = any (p_request.endpoint_ids) order by e.slug))
+    select sorted_page(p_request, 'endpoints', array(
+        select endpoint_json(e) from endpoints e where e.id = any (p_request.endpoint_ids)))
 $$;
 
 

@@ -10,11 +10,13 @@ begin
         perform raise_invalid('name', 'must be one line of up to 100 characters without slashes or extra spaces, '
                                       'and must not be a UUID');
     end if;
-    return query insert into humans as h (name, created_at) values (p_name, switchboard_private.now())
-                 on conflict do nothing returning h.id, h.name collate "default";
+    insert into humans as h (name, created_at) values (p_name, switchboard_private.now())
+    on conflict do nothing returning h.id, h.name into id, name;
     if not found then
         perform raise_error('conflict', 'this name is taken; choose another one');
     end if;
+    perform add_audit_entry(null, null, 'create_human', id::text, null, jsonb_build_object('name', name), id);
+    return next;
 end $$;
 
 comment on function switchboard.create_human is
@@ -33,7 +35,8 @@ $$;
 create or replace function switchboard_private.op_list_humans(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('humans', array(select to_jsonb(h) from humans h order by h.name))
+    select sorted_page(p_request, 'humans', array(select to_jsonb(h) from humans h))
+        || jsonb_build_object('total', (select count(*) from humans))
 $$;
 
 

@@ -10,21 +10,24 @@ language plpgsql security definer
 set search_path = switchboard_private, pg_temp
 as $$
 declare
-    v_now    timestamptz := switchboard_private.now();
-    v_secret text        := 'sbs_' || new_token();
-    v_new    credentials;
+    v_now     timestamptz := switchboard_private.now();
+    v_secret  text        := 'sbs_' || new_token();
+    v_new     credentials;
+    v_request request;
 begin
     if p_secret is null then
-        select i.human_id, i.id, 'OpenID Connect' into v_new.human_id, v_new.identity_id, v_new.name
+        select i.human_id, i.id, array[i.id], 'OpenID Connect ' || coalesce(i.name, i.subject)
+        into v_new.human_id, v_new.identity_id, v_new.origin_ids, v_new.name
         from identities i where i.issuer = p_issuer and i.subject = p_subject for key share;
     elsif starts_with(p_secret, 'sbl_') then
         delete from credentials c where c.digest = hash_token(p_secret) and c.kind = 'link' and c.expires_at > v_now
-        returning c.human_id, 'link' into v_new.human_id, v_new.name;
+        returning c.human_id, c.id, c.origin_ids, c.created_by, concat_ws(' ', 'link', c.name)  -- it keeps the id
+        into v_new.human_id, v_new.id, v_new.origin_ids, v_new.created_by, v_new.name;
     else
         update credentials c set last_used_at = v_now
         where c.digest = hash_token(p_secret) and c.kind = 'token' and coalesce(c.expires_at, 'infinity') > v_now
-        returning c.human_id, c.id, c.expires_at, concat_ws(' ', 'token', c.name)
-        into v_new.human_id, v_new.parent_id, v_new.expires_at, v_new.name;
+        returning c.human_id, c.id, c.identity_id, c.origin_ids || c.id, c.expires_at, concat_ws(' ', 'token', c.name)
+        into v_new.human_id, v_new.parent_id, v_new.identity_id, v_new.origin_ids, v_new.expires_at, v_new.name;
     end if;
     if not found then
         return null;
@@ -33,9 +36,15 @@ begin
     delete from credentials where id in (
         select c.id from credentials c where c.human_id = v_new.human_id and c.kind = 'session'
         order by c.last_used_at desc offset 99);
-    insert into credentials (kind, digest, human_id, parent_id, identity_id, name, created_at, last_used_at, expires_at)
-    values ('session', hash_token(v_secret), v_new.human_id, v_new.parent_id, v_new.identity_id, v_new.name, v_now,
-            v_now, least(v_new.expires_at, v_now + interval '30 days'));
+    insert into credentials (id, kind, digest, human_id, parent_id, identity_id, origin_ids, created_by, name,
+                             created_at, last_used_at, expires_at)
+    values (coalesce(v_new.id, gen_random_uuid()), 'session', hash_token(v_secret), v_new.human_id, v_new.parent_id,
+            v_new.identity_id, v_new.origin_ids, v_new.created_by, v_new.name, v_now, v_now,
+            least(v_new.expires_at, v_now + interval '30 days'))
+    returning * into v_new;
+    v_request.caller    := find_caller(v_secret);
+    v_request.operation := 'sign_in';
+    perform write_audit(v_request, v_new.id::text, p_human_id => v_new.human_id);
     return v_secret;
 end $$;
 
@@ -55,10 +64,11 @@ declare
     v_minutes integer     := coalesce(checked_range('minutes', (p_request.arguments->'minutes')::integer, 1, 1440), 10);
     v_link    credentials;
 begin
-    insert into credentials (kind, digest, human_id, created_at, expires_at)
-    values ('link', hash_token(v_code), requested_human(p_request), v_now, v_now + v_minutes * interval '1 minute')
+    insert into credentials (kind, digest, human_id, name, created_by, created_at, expires_at)
+    values ('link', hash_token(v_code), requested_human(p_request), p_request.arguments->>'name', actor_of(p_request),
+            v_now, v_now + v_minutes * interval '1 minute')
     returning * into v_link;
-    perform write_audit(p_request, null, p_human_id => v_link.human_id);
+    perform write_audit(p_request, v_link.id::text, null, jsonb_build_object('name', v_link.name), v_link.human_id);
     return jsonb_build_object('path', '/sign-in?code=' || v_code, 'expires_at', v_link.expires_at);
 end $$;
 
@@ -66,12 +76,12 @@ end $$;
 create or replace function switchboard_private.op_list_sessions(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('sessions', array(
+    select sorted_page(p_request, 'sessions', array(
         select jsonb_build_object('id', c.id, 'signed_in_with', c.name, 'created_at', c.created_at,
-                                  'last_used_at', c.last_used_at, 'expires_at', c.expires_at, 'human', h.name)
+                                  'last_used_at', c.last_used_at, 'expires_at', c.expires_at, 'human', h.name,
+                                  'created_by', c.created_by, 'ends_with', coalesce(c.parent_id, c.identity_id))
         from credentials c join humans h on h.id = c.human_id
-        where h.id = any (people) and c.kind = 'session' and session_end(c) > switchboard_private.now()
-        order by c.created_at desc))
+        where h.id = any (people) and c.kind = 'session' and session_end(c) > switchboard_private.now()))
     from listed_humans(p_request) people
 $$;
 
@@ -99,10 +109,9 @@ as $$
 declare
     v_identity identities;
 begin
-    perform check_length(name, p_request.arguments->>name, 255) from unnest(array['issuer', 'account']) name;
-    insert into identities (human_id, issuer, subject, created_at)
+    insert into identities (human_id, issuer, subject, name, created_at)
     values (requested_human(p_request), p_request.arguments->>'issuer', p_request.arguments->>'account',
-            switchboard_private.now())
+            p_request.arguments->>'name', switchboard_private.now())
     on conflict do nothing returning * into v_identity;
     if not found then
         perform raise_error('conflict', 'this account already belongs to a person; remove that identity first');
@@ -114,9 +123,7 @@ end $$;
 
 create or replace function switchboard_private.op_list_identities(p_request request) returns jsonb
 language sql
-as $$
-    select jsonb_build_object('identities', array(select identity_json(i) from identities i order by i.created_at))
-$$;
+as $$ select sorted_page(p_request, 'identities', array(select identity_json(i) from identities i)) $$;
 
 
 create or replace function switchboard_private.op_remove_identity(p_request request) returns jsonb
@@ -124,21 +131,23 @@ language plpgsql
 as $$
 declare
     v_identity identities;
+    v_response jsonb := '{"deleted": true}' || revoke_tokens_made_with(p_request);
 begin
     delete from identities i where i.id = p_request.id returning * into v_identity;
     if not found then
         perform raise_not_found('identity');
     end if;
     perform write_audit(p_request, v_identity.id::text, identity_json(v_identity), null, v_identity.human_id);
-    return jsonb_build_object('deleted', true);
+    return v_response;
 end $$;
 
 
 create or replace function switchboard_private.identity_json(p_identity identities) returns jsonb
 language sql stable
 as $$
-    select jsonb_build_object('id', p_identity.id, 'human', h.name, 'issuer', p_identity.issuer,
-                              'account', p_identity.subject, 'created_at', p_identity.created_at)
+    select jsonb_build_object('id', p_identity.id, 'human', h.name, 'name', p_identity.name,
+                              'issuer', p_identity.issuer, 'account', p_identity.subject,
+                              'created_at', p_identity.created_at)
     from humans h where h.id = p_identity.human_id
 $$;
 

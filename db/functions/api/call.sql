@@ -1,6 +1,6 @@
 -- The entry point for MCP, REST, commands and the board: identify the caller, check that it may use the operation,
--- check the names and types of the arguments, find the endpoint, and run the function op_<name> or, if that would
--- only pass the arguments on, the public function. The operations are defined in py/switchboard/register.
+-- check the names, types and sizes of the arguments, find the endpoint, and run the function op_<name> or, if that
+-- would only pass the arguments on, the public function. The operations are defined in py/switchboard/register.
 
 -- Returns the response, or {"error": {"code", "message", ...}} after undoing the changes. PostgreSQL's own errors are
 -- raised. A signing secret comes only as p_encrypted_secret; the argument signing_secret is a placeholder.
@@ -31,10 +31,11 @@ language plpgsql security definer
 set search_path = switchboard_private, pg_temp set enable_seqscan = off set jit = off set timezone = 'UTC'
 as $$
 declare
-    v_caller caller := row('administrator', session_user, null, null)::caller;
+    v_caller caller := row('administrator', session_user, null, null, null, null, null)::caller;
 begin
     if p_as <> '' then
-        select 'operator', h.name, h.id, null into v_caller from find_human(p_as) h;
+        select 'operator', h.name, h.id, null, null, 'login ' || session_user, null
+        into v_caller from find_human(p_as) h;
     end if;
     return run_operation(v_caller, p_operation, p_arguments, p_encrypted_secret);
 end $$;
@@ -72,8 +73,8 @@ begin
     v_request.operation        := p_operation;
     v_request.caller           := p_caller;
     v_request.encrypted_secret := p_encrypted_secret;
-    v_request.arguments        := checked_object(
-        'arguments', coalesce(nullif(p_arguments, 'null'), '{}'), v_operation.arguments, v_operation.required);
+    v_request.arguments        := checked_object('arguments', coalesce(nullif(p_arguments, 'null'), '{}'),
+                                                 v_operation.arguments, v_operation.required, v_operation.limits);
     v_request.id := parse_uuid(v_request.arguments->>'id');
     if v_operation.target is not null then
         v_request := find_target(v_request, v_operation.target);

@@ -25,9 +25,23 @@ as $$ select not p_request.arguments ? p_name or p_request.arguments->>p_name = 
 create or replace function switchboard_private.page_response(p_request request, p_name text, p_items jsonb[])
 returns jsonb
 language sql stable
+as $$ select first_page(p_name, p_items, page_size(p_request)) $$;
+
+
+-- A page of a list that is not sorted by id. The items may be in any order, and may include those of earlier pages.
+create or replace function switchboard_private.sorted_page(
+    p_request request, p_name text, p_items jsonb[], p_limit integer default null)
+returns jsonb
+language sql stable
 as $$
-    select case when cardinality(p_items) > size
-        then jsonb_build_object(p_name, p_items[:size], 'next_before', p_items[size]->'id')
-        else jsonb_build_object(p_name, p_items) end
-    from page_size(p_request) size
+    select first_page(p_name, array(select item from unnest(p_items) item where follows_before(p_request, p_name, item)
+                                    order by page_key(p_name, item) collate "C"), p_limit)
+$$;
+
+
+create or replace function switchboard_private.follows_before(p_request request, p_name text, p_item jsonb)
+returns boolean
+language sql stable
+as $$
+    select not p_request.arguments ? 'before' or page_key(p_name, p_item) collate "C" > p_request.arguments->>'before'
 $$;

@@ -1,14 +1,20 @@
 -- The operations on todos. They pass their arguments to the functions in todos/, with the caller's name as the owner.
 
 create or replace function switchboard_private.op_create_todo(p_request request) returns jsonb
-language sql
+language plpgsql
 as $$
-    select jsonb_build_object('created', t.created) || todo_response(hide_unless_readable(
-        p_request.endpoint, read_todo(t.endpoint_id, null, t.id), (p_request.caller).role = 'agent' and not t.created))
-    from add_todo(p_request.endpoint, parse_todo(p_request.endpoint, switchboard_private.now(),
-        case (p_request.caller).role when 'agent' then 'agent' else 'operator' end, p_request.arguments - 'endpoint'),
-        parse_after(p_request.arguments->'after')) t
-$$;
+declare
+    v_is_agent boolean := (p_request.caller).role = 'agent';
+    v_todo     switchboard.created_todo := add_todo(p_request.endpoint, parse_todo(
+        p_request.endpoint, switchboard_private.now(), case when v_is_agent then 'agent' else 'operator' end,
+        p_request.arguments - 'endpoint'), parse_after(p_request.arguments->'after'));
+begin
+    if v_todo.created and not v_is_agent then
+        perform write_audit(p_request, v_todo.id::text);
+    end if;
+    return jsonb_build_object('created', v_todo.created) || todo_response(hide_unless_readable(
+        p_request.endpoint, read_todo(v_todo.endpoint_id, null, v_todo.id), v_is_agent and not v_todo.created));
+end $$;
 
 
 -- The server handles wait_seconds by calling again, or with a task (tasks.sql).
@@ -42,6 +48,7 @@ end $$;
 create or replace function switchboard_private.op_claim(p_request request) returns jsonb
 language sql
 as $$
+    select write_audit(p_request, p_request.id::text) where (p_request.caller).role <> 'agent';
     select claim_response(p_request.endpoint, switchboard.claim((p_request.endpoint).slug, p_request.id,
         (p_request.caller).name, (p_request.arguments->'lease_ttl_seconds')::integer))
 $$;
@@ -89,7 +96,7 @@ declare
     v_start timestamptz := coalesce((p_request.arguments->>'available_at')::timestamptz,
                                     switchboard_private.now() + v_delay * interval '1 second');
 begin
-    if p_request.arguments ?& '{available_at,delay_seconds}' then
+    if v_delay > 0 and p_request.arguments ? 'available_at' then  -- some clients send 0 for "not set"
         perform raise_invalid('delay_seconds', 'cannot be used together with available_at');
     end if;
     return finish_call(p_request, switchboard.release((p_request.endpoint).slug, p_request.id,
@@ -101,7 +108,7 @@ create or replace function switchboard_private.op_retry(p_request request) retur
 language sql
 as $$
     select todo_response(hide_unless_readable(p_request.endpoint, t, (p_request.caller).role = 'agent'))
-    from switchboard.retry((p_request.endpoint).slug, p_request.id) t
+    from switchboard.retry((p_request.endpoint).slug, p_request.id, actor_of(p_request)) t
 $$;
 
 
@@ -124,17 +131,33 @@ begin
 end $$;
 
 
+-- A page has the newest attempts that fit, oldest first. "before" is the number of an attempt.
 create or replace function switchboard_private.op_todo_history(p_request request) returns jsonb
-language sql
+language plpgsql
 as $$
-    select jsonb_build_object('attempts', array(
-        select to_jsonb(a) - '{endpoint_id,todo_id,attempt,lease_token,next_retry_at}'::text[] from all_attempts a
-        where a.endpoint_id = (p_request.endpoint).id and a.todo_id = p_request.id order by a.number))
-$$;
+declare
+    v_before  integer := substring(coalesce(p_request.arguments->>'before', '999999999') from '^[0-9]{1,9}$');
+    v_page    jsonb[] := '{}';
+    v_bytes   integer := 0;
+    v_attempt all_attempts;
+begin
+    for v_attempt in
+        select * from all_attempts a
+        where a.endpoint_id = (p_request.endpoint).id and a.todo_id = p_request.id and a.number < v_before
+        order by a.number desc limit page_size(p_request) + 1
+    loop
+        v_bytes := v_bytes + octet_length(to_jsonb(v_attempt)::text);
+        if cardinality(v_page) = page_size(p_request) or v_bytes > 500000 then  -- one attempt always fits
+            return jsonb_build_object('attempts', v_page, 'next_before', v_page[1]->>'number');
+        end if;
+        v_page := (to_jsonb(v_attempt) - '{endpoint_id,todo_id,attempt,lease_token,next_retry_at}'::text[]) || v_page;
+    end loop;
+    return jsonb_build_object('attempts', v_page);
+end $$;
 
 
 -- The caller's name. With "force", which agents cannot pass, it locks the todo, writes an audit entry and returns
--- the todo's current owner.
+-- the todo's current owner. A call without a lease token comes from a person and not a worker, so it is logged too.
 create or replace function switchboard_private.lock_owner_if_forced(p_request request) returns text
 language plpgsql
 as $$
@@ -152,6 +175,8 @@ begin
             perform raise_error('conflict', 'the todo has been claimed again; check the new claim first');
         end if;
         perform write_audit(p_request, p_request.id::text, jsonb_build_object('owner', v_owner));
+    elsif not p_request.arguments ? 'lease_token' then
+        perform write_audit(p_request, p_request.id::text);
     end if;
     return coalesce(v_owner, (p_request.caller).name);
 end $$;

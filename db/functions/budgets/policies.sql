@@ -97,12 +97,11 @@ end $$;
 create or replace function switchboard_private.op_admission_status(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('queues', array(
+    select sorted_page(p_request, 'queues', array(
         select jsonb_strip_nulls(to_jsonb(b) || jsonb_build_object('endpoint', e.slug))
         from endpoints e, switchboard.admission_status(e.slug, p_request.arguments->>'queue') b
         where e.id = any (p_request.endpoint_ids)
-          and (e.id = (p_request.endpoint).id or (p_request.arguments->>'queue' = any (e.queues)) is not false)
-        order by e.slug, b.queue))
+          and (e.id = (p_request.endpoint).id or (p_request.arguments->>'queue' = any (e.queues)) is not false)))
 $$;
 
 

@@ -4,8 +4,9 @@
 -- Checks the keys of a JSON object and the types of their values, so that casting them is safe. Returns the object
 -- without its empty values: many clients send null, "" or [] for an argument that they do not use.
 -- p_types: for each key, one of string, date-time, integer, boolean, array (of strings), object and any.
+-- p_limits: the longest string or array for each key, and under "key[]" the longest string in an array.
 create or replace function switchboard_private.checked_object(
-    p_field text, p_object jsonb, p_types jsonb, p_required text[] default null)
+    p_field text, p_object jsonb, p_types jsonb, p_required text[] default null, p_limits jsonb default null)
 returns jsonb
 language plpgsql
 as $$
@@ -13,23 +14,33 @@ declare
     v_name  text;
     v_value jsonb;
     v_type  text;
+    v_limit integer;
 begin
     if jsonb_typeof(p_object) is distinct from 'object' then
         perform raise_invalid(p_field, 'must be an object');
     end if;
-    for v_name, v_value, v_type in select key, value, p_types->>key from jsonb_each(p_object) loop
+    for v_name, v_value, v_type, v_limit in
+        select key, value, p_types->>key, (p_limits->key)::integer from jsonb_each(p_object)
+    loop
         if v_type is null then
             perform raise_invalid(one_line(v_name, 50), 'is not a known argument; see the view operations');
         elsif v_value = 'null' or (v_value in ('""', '[]') and v_type <> 'any') then
             p_object := p_object - v_name;
+        elsif jsonb_typeof(v_value) = 'string' and v_type <> 'array' and length(p_object->>v_name) > v_limit then
+            perform check_length(v_name, p_object->>v_name, v_limit);
         elsif v_type = 'date-time' and jsonb_typeof(v_value) = 'string' then
             perform check_time(v_name, parse_time(v_name, v_value #>> '{}'));
         elsif v_type = 'integer' and v_value @? 'strict $ ? (@.type() == "number" && @ == @.floor())' then
             p_object[v_name] := to_jsonb(greatest(least(v_value::numeric, 1e9), -1e9)::integer);
         elsif v_type not in ('any', jsonb_typeof(v_value)) then
             perform raise_invalid(v_name, 'must be of type ' || v_type);
-        elsif v_type = 'array' and (v_value->1000 is not null or v_value @? 'strict $[*] ? (@.type() != "string")') then
-            perform raise_invalid(v_name, 'must be an array of at most 1,000 strings');
+        elsif v_type = 'array' then
+            v_limit := coalesce(v_limit, 1000);
+            if v_value->v_limit is not null or v_value @? 'strict $[*] ? (@.type() != "string")' then
+                perform raise_invalid(v_name, format('must be an array of at most %s strings', v_limit));
+            end if;
+            perform check_length(v_name || '[]', item, (p_limits->(v_name || '[]'))::integer)
+            from jsonb_array_elements_text(v_value) item;
         end if;
     end loop;
     perform raise_invalid(name, 'is required') from unnest(p_required) name where not p_object ? name;

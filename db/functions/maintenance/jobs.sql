@@ -49,12 +49,12 @@ comment on function switchboard.retire_endpoints is
 create or replace function switchboard.prune() returns integer
 language sql security definer
 set search_path = switchboard_private, pg_temp
-as $$ select run_job('prune') + prune_sessions() $$;
+as $$ select run_job('prune') + prune_sessions() + prune_audit_log() $$;
 
 comment on function switchboard.prune is
 'Maintenance: deletes ended todos, events and audit entries beyond their endpoint''s retention, budget windows and
 statistics after 35 days, calls of notify hooks after 7 days, expired MCP tasks, and ended sessions of the board.
-Returns how many.';
+Audit entries about people and their tokens are deleted after a year. Returns how many.';
 
 
 create or replace function switchboard.refresh_scan_hints() returns integer

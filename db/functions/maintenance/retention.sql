@@ -97,5 +97,8 @@ begin
     delete from dependencies d where d.todo_id = any (v_ids);
     delete from attempts a where a.endpoint_id = p_endpoint.id and a.todo_id = any (v_ids);
     delete from doorbell_rings r where r.endpoint_id = p_endpoint.id and r.todo_id = any (v_ids);
+    delete from audit_log a  -- a script can cause these for every todo, so retention_rows has to limit them too
+    where a.subject = any (v_ids::text[]) and a.endpoint_id = p_endpoint.id and a.before is null
+      and a.operation in ('create_todo', 'claim', 'heartbeat', 'complete', 'fail', 'release', 'ask');
     return cardinality(v_ids);
 end $$;

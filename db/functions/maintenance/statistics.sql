@@ -34,11 +34,10 @@ records that it processed. It also looks for queues that feed themselves.';
 create or replace function switchboard_private.op_list_totals(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('totals', array(
+    select sorted_page(p_request, 'totals', array(
         select to_jsonb(t) - 'endpoint_id' from switchboard.totals t
         where t.endpoint_id = any (p_request.endpoint_ids)
-          and t.queue = coalesce(p_request.arguments->>'queue', t.queue)
-        order by t.endpoint, t.queue, t.counter))
+          and t.queue = coalesce(p_request.arguments->>'queue', t.queue)))
 $$;
 
 

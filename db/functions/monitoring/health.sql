@@ -35,11 +35,10 @@ it is empty if the check passed. `switchboard doctor` shows these checks togethe
 create or replace function switchboard_private.op_get_health(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object(
-        'jobs', array(select to_jsonb(j) from switchboard.jobs j order by j.name),
-        'self_feeding_queues', array(select to_jsonb(l) from self_feeding_queues(p_request.endpoint_ids) l
-                                     order by l.count desc),
-        'stalled_queues', array(
+    select jsonb_build_object('jobs', array(select to_jsonb(j) from switchboard.jobs j order by j.name))
+        || first_items('self_feeding_queues', array(
+            select to_jsonb(l) from self_feeding_queues(p_request.endpoint_ids) l order by l.count desc))
+        || first_items('stalled_queues', array(
             select jsonb_build_object('endpoint', s.endpoint, 'queue', s.queue, 'todo_id', s.todo_id,
                 'waiting_since', s.ready_since, 'nudges', s.nudges, 'last_nudged_at', s.last_nudged_at)
             from stalled_queues(p_request.endpoint_ids) s where s.is_unattended order by s.ready_since))

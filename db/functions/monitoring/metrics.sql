@@ -1,5 +1,5 @@
 -- The samples of /metrics. Each collector is read in a call of its own, so that one that fails does not affect the
--- others. The types and descriptions of the metrics are in py/switchboard/server/monitoring.py.
+-- others. The types and descriptions of the metrics are in py/switchboard/app/monitoring.py.
 
 create or replace function switchboard.metrics(p_collector text)
 returns table (name text, labels jsonb, value double precision)

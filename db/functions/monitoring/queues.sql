@@ -4,7 +4,7 @@
 create or replace function switchboard_private.op_list_queues(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('queues', array(
+    select sorted_page(p_request, 'queues', array(
         select c.counts || jsonb_build_object(
             'endpoint', e.slug, 'endpoint_id', e.id, 'queue', q.name,
             'oldest_pending_at', oldest_pending_at(e.id, q.name), 'budget_status', b.status,
@@ -14,7 +14,7 @@ as $$
         lateral (select jsonb_object_agg(replace(s::text, 'dead_letter', 'dead_letters'), count) as counts, sum(count)
                  from counted_statuses() s, current_count(e.id, q.name, s) count) c
         where e.id = any (p_request.endpoint_ids) and (c.sum > 0 or q.name = any (e.queues))
-        order by e.slug, q.name))
+          and matches_filter(p_request, 'queue', q.name)))
 $$;
 
 
@@ -106,19 +106,20 @@ begin
             cross join generate_series(v_first, v_last, v_step) start
             left join per_queue using (endpoint_id, queue, start) group by endpoint_id, queue)
         select jsonb_build_object(
-            'period', v_period, 'intervals', array(select to_jsonb(i) from intervals i order by i.start),
-            'throughput', array(select to_jsonb(t) from throughput t order by t.endpoint, t.queue)));
+            'period', v_period, 'intervals', array(select to_jsonb(i) from intervals i order by i.start))
+            || first_items('throughput', array(select to_jsonb(t) from throughput t order by t.endpoint, t.queue)));
 end $$;
 
 
 create or replace function switchboard_private.op_list_claims(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('claims', array(
+    select sorted_page(p_request, 'claims', array(
         select jsonb_build_object(
             'id', t.id, 'endpoint', e.slug, 'queue', t.queue, 'title', t.title, 'owner', t.owner,
             'progress', shorten(t.progress, 200), 'claimed_at', t.claimed_at, 'lease_expires_at', t.due_at)
         from endpoints e, unnest(all_queues(e.id)) q, lateral (select * from claimed_todos(e.id, q) limit 1000) t
         where e.id = any (p_request.endpoint_ids) and matches_filter(p_request, 'queue', q)
-        order by t.claimed_at, t.id limit page_size(p_request)))
+          and follows_before(p_request, 'claims', jsonb_build_object('claimed_at', t.claimed_at, 'id', t.id))
+        order by t.claimed_at, t.id limit page_size(p_request) + 1), page_size(p_request))
 $$;

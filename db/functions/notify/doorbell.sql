@@ -79,7 +79,8 @@ declare
     v_todo_id uuid;
 begin
     insert into doorbell_rings as rung (endpoint_id, todo_id, claims, rings, last_rung_at)
-    select p_endpoint.id, t.id, t.claims, coalesce(r.rings, 0) + 1, v_now
+    select p_endpoint.id, t.id, t.claims, coalesce(r.rings, 0) + 1,
+           greatest(v_now, t.pending_since)  -- the todo may have been created since v_now
     from queue_notifications n
     cross join ready_todos(p_endpoint, n.queue, 1000, array[p_endpoint.slug]) with ordinality t
     left join lateral (select * from doorbell_rings d
@@ -91,7 +92,8 @@ begin
            or (t.ordinality = 1 and r.last_rung_at < n.reopened_at))
       and (not p_only_new or t.pending_since > v_now - interval '1 minute')
     order by t.id limit 1
-    on conflict (endpoint_id, todo_id, claims) do update set rings = excluded.rings, last_rung_at = v_now
+    on conflict (endpoint_id, todo_id, claims) do update
+    set rings = excluded.rings, last_rung_at = excluded.last_rung_at
     where rung.rings < excluded.rings  -- false if another server has just taken this ring
     returning rung.todo_id into v_todo_id;
     return v_todo_id;

@@ -10,7 +10,7 @@ declare
     v_types    text[]    := coalesce(text_array(p_request.arguments->'types'), '{todo.ready}');
     v_hook     notify_hooks;
 begin
-    perform check_active(v_endpoint), check_length('url', p_request.arguments->>'url', 2000);
+    perform check_active(v_endpoint);
     perform checked_choice('types[]', t, '{todo.ready,todo.question}') from unnest(v_types) t;
     perform check_queue(v_endpoint, q) from unnest(v_queues) q;
     if (p_request.caller).role = 'agent' and not may_read_todos(v_endpoint) then
@@ -33,9 +33,8 @@ end $$;
 create or replace function switchboard_private.op_list_notify_hooks(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('hooks', array(
-        select hook_json(h) from notify_hooks h where h.endpoint_id = any (p_request.endpoint_ids)
-        order by h.created_at))
+    select sorted_page(p_request, 'hooks', array(
+        select hook_json(h) from notify_hooks h where h.endpoint_id = any (p_request.endpoint_ids)))
 $$;
 
 
@@ -77,7 +76,7 @@ begin
         insert into outbox (endpoint_id, id, hook_id, queue, reason, due_at)
         values ((p_request.endpoint).id, new_id(v_now), p_request.id, '', 'test', v_now)
         returning * into v_call;
-        perform pg_notify('switchboard_internal', 'outbox');
+        perform pg_notify('switchboard_internal', 'outbox'), write_audit(p_request, p_request.id::text);
     end if;
     return jsonb_build_object('call', hook_call_json(v_call));
 end $$;

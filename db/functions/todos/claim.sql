@@ -24,6 +24,8 @@ declare
 begin
     if p_limit < 1 then
         perform raise_invalid('limit', 'must be at least 1');
+    elsif cardinality(v_queues) > 32 then
+        perform raise_invalid('queues', 'must have at most 32 names');
     elsif current_setting('transaction_isolation') <> 'read committed' then
         perform check_read_committed();
     elsif (v_endpoint.active_until > switchboard_private.now()) is not true then

@@ -28,7 +28,7 @@ begin
     where t.endpoint_id = v_endpoint.id and t.id = p_id and is_claimed_by(t, p_owner, p_lease_token)
     returning (as_todo(t)).* into v_todo;
     if not found then
-        perform raise_not_claimed(v_endpoint, p_id);
+        perform raise_not_claimed(v_endpoint, p_id, p_owner, p_lease_token);
     elsif v_todo.lease_expires_at <= v_now then
         perform raise_error('conflict', 'the claim has reached the endpoint''s max_claim_seconds; stop working on it');
     end if;
@@ -63,7 +63,8 @@ end $$;
 comment on function switchboard.complete is
 'Marks a todo that you claimed as done and returns it. A repeated call with the same lease token gets the same response.
 p_result: any JSON but null, up to 256 KiB.
-Errors: invalid_argument, too_large, not_found, conflict (not claimed by you). SPEC-0003.';
+Errors: invalid_argument, too_large, not_found, conflict (not claimed by you; if DETAIL has "reclaimable", your lease
+expired but nobody has claimed the todo since, so claim it by its id and complete it). SPEC-0003.';
 
 
 create or replace function switchboard.complete_and_claim_next(
@@ -176,7 +177,7 @@ begin
     perform check_time('available_at', p_available_at);
     v_todo := end_attempt(v_endpoint, p_id, p_owner, p_lease_token, 'released', v_result, true, p_available_at);
     if v_todo.id is null then
-        perform raise_not_claimed(v_endpoint, p_id);
+        perform raise_not_claimed(v_endpoint, p_id, p_owner, p_lease_token);
     elsif v_todo.status = 'scheduled' then
         perform make_ready(v_endpoint, array[p_id], 'requeued');
     end if;
@@ -198,11 +199,34 @@ as $$
 $$;
 
 
--- Raises not_found if the todo does not exist, and conflict if it does.
-create or replace function switchboard_private.raise_not_claimed(p_endpoint endpoints, p_id uuid) returns void
-language sql
+-- Raises not_found if the todo does not exist, and conflict if it does. If nothing has happened since the caller's
+-- lease expired, the conflict says how to keep the work.
+create or replace function switchboard_private.raise_not_claimed(
+    p_endpoint endpoints, p_id uuid, p_owner text, p_lease_token text)
+returns void
+language plpgsql
 as $$
-    select raise_error('conflict', 'the todo is not claimed by you, or the lease token is wrong; stop working on it '
-                                   'and claim again',
-                       jsonb_build_object('state', (read_todo(p_endpoint.id, p_endpoint.queues, p_id)).state))
-$$;
+declare
+    v_todo    switchboard.todo := read_todo(p_endpoint.id, p_endpoint.queues, p_id);
+    v_detail  jsonb            := jsonb_build_object('state', v_todo.state);
+    v_expired boolean          := exists (
+        select from attempts a
+        where a.endpoint_id = p_endpoint.id and a.todo_id = p_id
+          and a.number = (select t.claims from todos t where t.id = p_id) and a.outcome = 'expired'
+          and a.owner = p_owner and a.lease_token = coalesce(nullif(p_lease_token, ''), a.lease_token));
+    v_advice  text             := case  -- the grant limits only the agent and bound logins
+        when 'claim' = any (p_endpoint.operations)
+             or (p_owner <> p_endpoint.slug and pg_has_role(session_user, 'switchboard_app', 'member'))
+        then 'claim it by its id and' else 'call claim_next, and when it returns this todo,' end;
+begin
+    if v_expired and v_todo.status = 'pending' then
+        perform raise_error('conflict', 'your lease expired, but nobody has claimed the todo since; ' || v_advice
+            || ' complete it with the new lease token, without doing the work again',
+            v_detail || '{"reclaimable": true}');
+    elsif v_expired and v_todo.status = 'dead_letter' then
+        perform raise_error('conflict', 'your lease expired and the todo is a dead letter; do not do the work again, '
+                                        'but tell a person what you have done', v_detail);
+    end if;
+    perform raise_error('conflict', 'the todo is not claimed by you, or the lease token is wrong; stop working on it '
+                                    'and claim another one', v_detail);
+end $$;

@@ -44,7 +44,7 @@ begin
     where a.endpoint_id = p_endpoint.id and a.todo_id = p_id
       and a.outcome = p_outcome and a.owner = p_owner and a.lease_token = p_lease_token;
     if not found then
-        perform raise_not_claimed(p_endpoint, p_id);
+        perform raise_not_claimed(p_endpoint, p_id, p_owner, p_lease_token);
     end if;
     return jsonb_populate_record(read_todo(p_endpoint.id, null, p_id), to_jsonb(v_attempt) || jsonb_build_object(
         'state', p_outcome, 'lease_token', null, 'lease_expires_at', null, 'available_at', null, 'blocked_on', null,

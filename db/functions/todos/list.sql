@@ -60,7 +60,6 @@ declare
     v_start  uuid    := case when not v_oldest then page_start(p_request)
         else parse_uuid(coalesce(p_request.arguments->>'before', '00000000-0000-0000-0000-000000000000')) end;
 begin
-    perform check_length('search', v_search, 512);
     if v_search <> '' then
         return array(select id from unnest(search_todos(p_request.endpoint_ids, v_queues, p_statuses, v_search)) id
                      where case when v_oldest then id > v_start else id < v_start end

@@ -24,7 +24,7 @@ begin
     v_todo := end_attempt(v_endpoint, p_id, p_owner, p_lease_token, 'asked',
         jsonb_strip_nulls(jsonb_build_object('question', p_question, 'choices', nullif(p_choices, '{}'))));
     if v_todo.id is null then
-        perform raise_not_claimed(v_endpoint, p_id);
+        perform raise_not_claimed(v_endpoint, p_id, p_owner, p_lease_token);
     end if;
     perform add_hook_calls(v_endpoint.id, v_todo.queue, array[p_id], 'question', v_todo.claims),
             pg_notify('switchboard_internal', 'outbox');
@@ -48,7 +48,7 @@ declare
     v_todo     todos     := lock_todo(v_endpoint.id, null, p_id);
 begin
     perform check_active(v_endpoint), check_message('answer', p_answer),
-            check_length('answered_by', p_answered_by, 100), checked_range('question_number', p_question_number, 1);
+            check_length('answered_by', p_answered_by, 250), checked_range('question_number', p_question_number, 1);
     if v_todo.blocked_on is distinct from 'answer' or v_todo.claims <> p_question_number then
         perform raise_error('conflict', 'this question is not open; somebody may have answered it already');
     end if;
@@ -71,7 +71,7 @@ Errors: invalid_argument, not_found, conflict (the question is not open).';
 create or replace function switchboard_private.op_ask(p_request request) returns jsonb
 language sql
 as $$
-    select todo_response(switchboard.ask((p_request.endpoint).slug, p_request.id, (p_request.caller).name,
+    select todo_response(switchboard.ask((p_request.endpoint).slug, p_request.id, lock_owner_if_forced(p_request),
         p_request.arguments->>'question', p_request.arguments->>'lease_token',
         array(select jsonb_array_elements_text(p_request.arguments->'choices'))))
 $$;
@@ -82,20 +82,21 @@ language sql
 as $$
     select write_audit(p_request, p_request.id::text);
     select todo_response(switchboard.answer((p_request.endpoint).slug, p_request.id, p_request.arguments->>'answer',
-        (p_request.caller).name, (p_request.arguments->'question_number')::integer));
+        caller_name(p_request.caller), (p_request.arguments->'question_number')::integer));
 $$;
 
 
 create or replace function switchboard_private.op_list_questions(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('questions', array(
+    select sorted_page(p_request, 'questions', array(
         select t.result || jsonb_build_object('id', t.id, 'endpoint', endpoint_slug(e), 'queue', t.queue,
                                               'title', t.title, 'question_number', t.claims, 'asked_at', t.asked_at)
         from unnest(p_request.endpoint_ids) e, lateral (
             select * from todos where endpoint_id = e and asked_at is not null
-            order by asked_at limit page_size(p_request)) t
-        order by t.asked_at limit page_size(p_request)))
+              and follows_before(p_request, 'questions', jsonb_build_object('asked_at', asked_at, 'id', id))
+            order by asked_at, id limit page_size(p_request) + 1) t
+        order by t.asked_at, t.id limit page_size(p_request) + 1), page_size(p_request))
 $$;
 
 

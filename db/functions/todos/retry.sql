@@ -1,6 +1,7 @@
 -- Requeuing todos, by request or because their time has come (SPEC-0003, "Lease-Expiry Requeue" and "Bounded Retries").
 
-create or replace function switchboard.retry(p_endpoint text, p_id uuid) returns switchboard.todo
+create or replace function switchboard.retry(p_endpoint text, p_id uuid, p_actor text default null)
+returns switchboard.todo
 language plpgsql security definer
 set search_path = switchboard_private, pg_temp
 as $$
@@ -15,7 +16,7 @@ begin
     if v_state <> 'failed' then
         perform raise_error('conflict', 'only a failed todo can be retried', jsonb_build_object('state', v_state));
     end if;
-    perform restart_todos(v_endpoint, array[p_id]);
+    perform restart_todos(v_endpoint, array[p_id]), add_audit_entry(v_endpoint, p_actor, 'retry', p_id::text);
     return hide_unless_readable(v_endpoint, read_todo(v_endpoint.id, null, p_id));
 end $$;
 
@@ -25,7 +26,8 @@ Its start time no longer applies. If it waits for other todos, it stays blocked 
 Errors: not_found, conflict (not failed, its idempotency key is in use, or the endpoint is not active). SPEC-0003.';
 
 
-create or replace function switchboard.retry_failed(p_endpoint text, p_queue text) returns integer
+create or replace function switchboard.retry_failed(p_endpoint text, p_queue text, p_actor text default null)
+returns integer
 language plpgsql security definer
 set search_path = switchboard_private, pg_temp
 set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
@@ -44,6 +46,8 @@ begin
         select e.id from (select *, row_number() over (partition by key order by id desc) as rank from ended) e
         where (e.key is null or e.rank = 1) and e.status = 'dead_letter');
     perform restart_todos(v_endpoint, v_ids);
+    perform add_audit_entry(v_endpoint, p_actor, 'retry_failed', p_queue, null,
+                            jsonb_build_object('retried', cardinality(v_ids))) where v_ids <> '{}';
     return cardinality(v_ids);
 exception when lock_not_available then
     perform raise_error('unavailable', 'a dead letter is locked; try again');

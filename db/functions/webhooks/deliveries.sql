@@ -5,7 +5,7 @@
 -- as a whole through checked_json, once for all targets, and as single values through first_text.
 
 create or replace function switchboard_server.find_webhook(p_token text)
-returns table (endpoint_id uuid, id uuid, source_type text, encrypted_secrets bytea[])
+returns table (person_id uuid, endpoint_id uuid, id uuid, source_type text, encrypted_secrets bytea[])
 language plpgsql security definer
 set search_path = switchboard_private, pg_temp
 as $$
@@ -13,9 +13,9 @@ declare
     v_webhook webhooks := webhook_by_token(p_token);  -- in FROM, it would fail while a migration adds a column
 begin
     return query
-    select v_webhook.endpoint_id, v_webhook.id, v_webhook.source_type,
+    select e.human_id, e.id, v_webhook.id, v_webhook.source_type,
            valid_secrets(v_webhook.encrypted_secret, v_webhook.previous_secret, v_webhook.previous_until)
-    where v_webhook.id is not null;
+    from endpoints e where e.id = v_webhook.endpoint_id;
 end $$;
 
 

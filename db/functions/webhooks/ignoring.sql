@@ -28,9 +28,8 @@ as $$
 declare
     v_rules text[] := text_array(p_request.arguments->p_name);
 begin
-    perform check_length(p_name || '[]', rule, 200) from unnest(v_rules) rule;
-    if cardinality(v_rules) > 20 or '' = any (v_rules) then
-        perform raise_invalid(p_name, 'must have at most 20 entries and no empty one; pass "none" to clear it');
+    if '' = any (v_rules) then
+        perform raise_invalid(p_name, 'must have no empty entry; pass "none" to clear it');
     elsif exists (select from unnest(v_rules) rule where rule ~ E'^\\s|\\s$|[\r\n]') then
         perform raise_invalid(p_name, 'must have no entry with a line break, or with a space at its start or end');
     end if;

@@ -36,9 +36,8 @@ end $$;
 create or replace function switchboard_private.op_list_webhooks(p_request request) returns jsonb
 language sql
 as $$
-    select jsonb_build_object('webhooks', array(
-        select webhook_json(w) from webhooks w where w.endpoint_id = any (p_request.endpoint_ids)
-        order by w.created_at))
+    select sorted_page(p_request, 'webhooks', array(
+        select webhook_json(w) from webhooks w where w.endpoint_id = any (p_request.endpoint_ids)))
 $$;
 
 

@@ -25,7 +25,7 @@ select expect_json('people are listed', run('list_humans'), '{"humans": [{"name"
 
 select * from vend_endpoint('ada', 'new', '{inbox,reviews}', '{claim,create_webhook}', true) \gset
 select matches(:'credential'::text, '^sbk_[A-Za-z0-9_-]{40,}$', 'the form of a credential');
-select is(authenticate(:'credential', 'new'), jsonb_build_object('id', :'endpoint_id') ||
+select is(authenticate(:'credential', 'new') - 'person_id', jsonb_build_object('id', :'endpoint_id') ||
     '{"name": "new", "kind": "endpoint", "channels": true,
       "operations": ["admission_status", "claim", "create_webhook"]}',
     'a credential identifies its endpoint and its grant');
@@ -93,8 +93,11 @@ select expect_json('update_endpoint limits claims and senders',
 -- Who the audit log names
 select advance_clock('1 second'), rotate_credential('limited');
 select advance_clock('1 second'), rotate_credential('limited', p_actor => 'deploy script');
-select advance_clock('1 second'), api('ada', 'rotate_credential', '{"endpoint": "limited"}');
+select advance_clock('1 second'), run('rotate_credential', '{"endpoint": "limited"}', p_as => 'ada');
 select expect_error('an operator cannot name the actor',
     api('ada', 'rotate_credential', '{"endpoint": "limited", "actor": "bob"}'), 'invalid_argument: actor');
 select is(jsonb_path_query_array(api('ada', 'list_audit', '{"endpoint": "limited", "limit": 3}'), '$.audit.actor'),
-    '["operator:ada", "deploy script", "administrator:postgres"]', 'the operator, the given actor, or the login');
+    '["operator:ada (login postgres)", "deploy script", "administrator:postgres"]',
+    'the operator, the given actor, or the login');
+select expect('at most 100 old credentials work', $$
+    select rotate_credential('limited', 60) from generate_series(1, 101) $$, 'limit_exceeded');

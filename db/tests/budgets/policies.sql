@@ -24,7 +24,8 @@ select expect_json('unless that is granted; the right to claim includes reading 
 select set_admission_policy('agent', 'inbox', '{"max_in_flight": 4}'), advance_clock('1 second');
 select api('ada', 'clear_admission_policy', '{"endpoint": "agent", "queue": "inbox"}');
 select expect('the audit log outlives the budget', $$
-    select a->'actor', a #> '{before,policy,max_in_flight}', a #> '{after,policy,max_in_flight}'
+    select split_part(a->>'actor', ' ', 1), a #> '{before,policy,max_in_flight}',
+           a #> '{after,policy,max_in_flight}'
     from jsonb_array_elements(run('get_admission_policy', '{"endpoint": "agent", "queue": "inbox"}')->'audit') a $$,
     'operator:ada, 4, null; administrator:postgres, 3, 4; agent:agent, null, 3');
 

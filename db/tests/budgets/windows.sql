@@ -23,7 +23,8 @@ from (values
     ('week at +14',       'week', 'Pacific/Kiritimati',  '00:00', 'Mon', '01-07 10:30', '01-07 10:00', '168:00'),
     ('week at -11',       'week', 'Pacific/Pago_Pago',   '00:00', 'Mon', '01-08 10:30', '01-01 11:00', '168:00'),
     ('short week',        'week', 'Europe/Berlin',       '00:00', 'Sun', '04-02 00:00', '03-30 23:00', '167:00')
-) cases (name, period, tz, start, weekday, at, begins, length);
+) cases (name, period, tz, start, weekday, at, begins, length)
+where tz <> 'CET' or exists (select from pg_timezone_names where name = 'CET');  -- Some systems lack the old names.
 
 select is_empty($$
     select tz, period, start, at

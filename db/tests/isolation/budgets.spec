@@ -19,6 +19,7 @@ step old_snapshot { begin isolation level repeatable read; select count(*) from 
 step idle_claims  { select queue from claim_next('agent', 'idle', array['inbox']); }
 step complete     { select c.state from todos t, complete('agent', t.id, 'idle') c where t.owner = 'idle'; }
 step commit       { commit; }
+step pause_commit { select status from pause_queue('agent', 'inbox'); commit; }
 step rollback     { rollback; }
 
 session worker
@@ -39,7 +40,7 @@ permutation begin idle_claims claim_any claim_inbox(*) status set_zero clear pau
 permutation begin idle_claims claim_inbox(*, commit) commit status
 permutation begin idle_claims rollback claim_inbox status
 # It also sees the settings that were changed while it waited.
-permutation raise begin idle_claims claim_inbox(*, commit) pause commit status
+permutation raise begin idle_claims claim_inbox(*, pause_commit) pause_commit status
 # The last slot is freed while another worker finds the queue full. Its next claim gets the slot.
 permutation idle_claims begin complete claim_inbox commit claim_inbox
 # A snapshot from before a change of the budget cannot claim.

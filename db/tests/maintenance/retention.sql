@@ -26,7 +26,7 @@ select expect('with their attempts and rings', $$ select (select count(*) from s
     (select count(*) from switchboard_private.doorbell_rings) $$, '1, 0');
 select expect('an event is kept while its todo is live', $$ select encode(body, 'escape') from events $$, '2');
 select is(api('ada', 'list_audit', '{"endpoint": "agent"}'), '{"audit": []}', 'the audit log has the same retention');
-select is(jsonb_path_query_array(api('ada', 'list_audit'), '$.audit.operation'), '["create_token"]',
+select is(jsonb_array_length(api('ada', 'list_audit', '{"operation": "create_token"}')->'audit'), 1,
     'entries about tokens are kept, and shown only to their owner');
 select expect('a budget window outlives its todos', 'execute windows', '6');
 select advance_clock('5 days'), prune();

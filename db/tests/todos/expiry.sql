@@ -59,3 +59,33 @@ select expect('behind last attempts', $$ select title from claim_next('last', 'w
 select cmp_ok(count(*)::integer, '<', 10, 'it leaves most of them to maintenance')
 from todos where endpoint = 'last' and status = 'dead_letter';
 select expect('behind assigned todos', $$ select title from claim_next('assigned', 'w') $$, 'wanted');
+
+-- After a long command: the lease has expired, and maintenance has put the todo back.
+select create_endpoint('slow'), create_todo('slow', 'inbox', 'slow', p_max_attempts => 3);
+create function tests.late(p_action text, p_owner text, p_token text) returns text language plpgsql
+as $$
+declare
+    v_detail text;
+begin
+    execute format('select %s(''slow'', id_of(''slow''), $1, p_lease_token => $2)', p_action) using p_owner, p_token;
+    return 'ok';
+exception when sqlstate 'SB409' then
+    get stacked diagnostics v_detail = pg_exception_detail;
+    return concat_ws(' ', v_detail::jsonb->>'state', v_detail::jsonb->>'reclaimable', sqlerrm);
+end $$;
+select lease_token as first from claim_next('slow', 'w') \gset
+select advance_clock('6 minutes'), reap_expired();
+select matches(late(action, 'w', :'first'), '^pending true .*claim it by its id', action || ' says reclaimable')
+from unnest('{heartbeat,complete,fail,release}'::text[]) action;
+select matches(late('complete', owner, token), '^pending the todo is not', 'but only to the last holder')
+from (values ('other', :'first'), ('other', null), ('w', 'wrong')) calls (owner, token);
+select claim('slow', id_of('slow'), 'w');
+select matches(late('complete', 'w', :'first'), '^claimed the todo is not', 'not after another claim');
+select fail('slow', id_of('slow'), 'w');
+select matches(late('complete', 'w', :'first'), '^failed the todo is not', 'nor while that attempt is retried');
+select advance_clock('6 minutes'), requeue_due_retries();
+select matches(late('complete', 'w', token), '^pending the todo is not', 'nor once it is pending again')
+from unnest(array[:'first', null]) token;
+select claim_next('slow', 'w'), advance_clock('6 minutes'), reap_expired();
+select matches(late('complete', 'w', null), '^failed your lease expired and the todo is a dead letter',
+    'the last attempt cannot be claimed again');

@@ -31,7 +31,7 @@ from (select (select body from take_hook_calls())) taken;
 select complete('agent', id_of('b'), 'w'), api('ada', 'answer', '{"answer": "Yes"}', id_of('a'));
 select is(send_hook_calls(), '', 'that hook is not told of ready todos');
 select expect_json('the next claim has the conversation', api('agent', 'claim_next'),
-    '{"todo": {"attempt": 1, "conversation": [{"question": "Merge?", "answer": "Yes", "answered_by": "ada"}]}}');
+    '{"todo": {"attempt": 1, "conversation": [{"question": "Merge?", "answer": "Yes"}]}}');
 select ask('agent', id_of('a'), 'agent', 'Deploy?');
 select expect_error('a repeated answer does not answer the next question',
     api('ada', 'answer', '{"answer": "Yes", "question_number": 1}', id_of('a')), 'conflict');

@@ -25,6 +25,9 @@ prepare valid as select (select string_agg(encode(s, 'escape'), ' ')
     exists (select from find_webhook(:'new_token')), exists (select from find_webhook(:'generic_token'));
 select advance_clock('23:59:59');
 select expect('old secrets and URLs work for a day', 'execute valid', 'new secret, true, true');
+select ok(array(select list_fingerprints()) @> array(
+    select substr(sha256(token::bytea), 1, 4) from unnest(array[:'token', :'new_token', :'generic_token']) token),
+    'and they have fingerprints');
 select advance_clock('1 second');
 select expect('and no longer', 'execute valid', 'new, true, false');
 

@@ -35,7 +35,7 @@ class Tasks:
         """Return the result that starts a task, or None if the task cannot be stored."""
         query = "select switchboard_server.open_task(%s, %s)"
         try:
-            task = await self._database.value_within_share(caller.id, query, caller.credential, Jsonb(arguments))
+            task = await self._database.value(query, caller.credential, Jsonb(arguments), share=caller.share)
         except ApiError:
             return None
         return format_task(task) | {"resultType": "task"} if task else None
@@ -45,8 +45,8 @@ class Tasks:
         caller = http_request(context).state.caller
         query = "select switchboard_server.call_task(%s, %s, %s)"
         try:
-            task = await self._database.value_within_share(
-                caller.id, query, caller.credential, context.method, params.task_id
+            task = await self._database.value(
+                query, caller.credential, context.method, params.task_id, share=caller.share
             )
         except ApiError as error:
             code = types.INVALID_PARAMS if error.code == "not_found" else types.INTERNAL_ERROR

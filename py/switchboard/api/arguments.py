@@ -9,9 +9,7 @@ from starlette.requests import Request
 from switchboard.api.routes import ApiRoute
 from switchboard.errors import ApiError
 from switchboard.operations import Json
-from switchboard.server.limits import read_body
 
-MAX_BODY_BYTES = 64 * 1024
 JSON_OBJECT = TypeAdapter(Json)  # unlike json.loads, it refuses very deep nesting and broken Unicode
 
 
@@ -20,11 +18,11 @@ def read_path(request: Request) -> str:
     return unquote(re.sub(rb"%(2F|2f|00)", rb"%25\1", request.scope["raw_path"]))
 
 
-async def read_arguments(request: Request, route: ApiRoute) -> Json:
+def parse_arguments(request: Request, route: ApiRoute, content: bytes) -> Json:
     match = route.pattern.fullmatch(read_path(request))
     assert match is not None
     query = parse_query(request, route)
-    body = parse_body(await read_body(request, MAX_BODY_BYTES), route)
+    body = parse_body(content, route)
     for location, names in ("query", query), ("body", body):
         for name in names:
             if name in route.operation.input_schema["properties"] and route.location_of(name) != location:

@@ -62,7 +62,14 @@ ACTIONS = {
     "test_notify_hook": Action("Send test call", "The test call was queued. Its outcome appears under Calls."),
     # Sessions and tokens
     "create_token": Action("Create token", "The token was created."),
-    "revoke_token": Action("Revoke token", "The token was revoked.", "Scripts and sessions that use it lose access."),
+    "rotate_token": Action(
+        "Rotate token", "The token was rotated.", "Scripts and other sessions that use the old secret lose access."
+    ),
+    "revoke_token": Action(
+        "Revoke token",
+        "The token was revoked.",
+        "Scripts and sessions that use it lose access. The tokens that were made with it are revoked too.",
+    ),
     "revoke_session": Action("End session", "The session has ended."),
     "revoke_sessions": Action(
         "Sign out everywhere", "Your earlier sessions have ended.", "All of your sessions end, including this one."

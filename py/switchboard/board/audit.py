@@ -7,6 +7,12 @@ from switchboard.operations import Json
 
 # {0} is the subject of the entry. The id of a webhook is cut to 8 characters, as on the other pages.
 SENTENCES = {
+    "create_todo": "created todo {0}",
+    "claim": "claimed todo {0}",
+    "ask": "asked a question about todo {0}",
+    "answer": "answered the question of todo {0}",
+    "retry": "retried todo {0}",
+    "retry_failed": "retried the dead letters of {0}",
     "heartbeat": "extended the lease of todo {0}",
     "complete": "completed todo {0}",
     "fail": "failed todo {0}",
@@ -34,13 +40,17 @@ SENTENCES = {
     "create_notify_hook": "created notify hook {0:.8}",
     "rotate_notify_hook": "rotated the secret of notify hook {0:.8}",
     "delete_notify_hook": "deleted notify hook {0:.8}",
-    "create_token": "created an operator token",
-    "revoke_token": "revoked an operator token",
-    "create_sign_in_link": "created a sign-in link",
-    "revoke_session": "ended a session",
+    "test_notify_hook": "sent a test call to notify hook {0:.8}",
+    "create_human": "added a person",
+    "create_token": "created operator token {0:.8}",
+    "rotate_token": "rotated operator token {0:.8}",
+    "revoke_token": "revoked operator token {0:.8}",
+    "create_sign_in_link": "created sign-in link {0:.8}",
+    "sign_in": "signed in",
+    "revoke_session": "ended session {0:.8}",
     "revoke_sessions": "ended all sessions",
-    "add_identity": "added an OpenID Connect account",
-    "remove_identity": "removed an OpenID Connect account",
+    "add_identity": "added OpenID Connect account {0:.8}",
+    "remove_identity": "removed OpenID Connect account {0:.8}",
 }
 LABELS = {
     "operations": "Permissions",
@@ -54,7 +64,7 @@ LABELS = {
     "url": "URL",
 }
 # Only these fields are shown when an object with an id is created or deleted.
-MAIN_FIELDS = {"queue", "queues", "source_type", "url", "issuer", "account"}
+MAIN_FIELDS = {"queue", "queues", "source_type", "url", "issuer", "account", "name"}
 
 
 def audit_sentence(entry: Json) -> str:

@@ -7,18 +7,19 @@ from typing import Any
 from starlette.datastructures import QueryParams
 from starlette.requests import Request
 
+from switchboard.database import ANONYMOUS, Share
 from switchboard.errors import ApiError
+from switchboard.http.bodies import Bodies
 from switchboard.operations import Json
-from switchboard.server.limits import read_body
 
 MAX_FORM_BYTES = 64 * 1024
 
 
-async def read_form(request: Request) -> QueryParams:
+async def read_form(request: Request, bodies: Bodies, share: Share = ANONYMOUS) -> QueryParams:
     # HostAndOriginCheck has refused other origins. This also protects the sign-in form, which has no CSRF token.
     if "origin" not in request.headers:
         raise ApiError("forbidden", "The request has no Origin header. Submit the form from the board.")
-    return QueryParams(await read_body(request, MAX_FORM_BYTES))
+    return QueryParams(await bodies.read_and_hold(request, share, MAX_FORM_BYTES))
 
 
 def parse_arguments(form: QueryParams, schema: Json, prefix: str = "") -> Json:

@@ -14,9 +14,9 @@ from starlette.middleware.sessions import SessionMiddleware
 from starlette.requests import Request
 from starlette.responses import Response
 
-from switchboard.board.sessions import Cookie
 from switchboard.config import Settings
 from switchboard.errors import ApiError
+from switchboard.http.sessions import Cookie
 
 log = logging.getLogger(__name__)
 

@@ -25,7 +25,7 @@ class Page:
 
     async def load(self, visit: Visit) -> Json:
         """Every template also gets the operator's endpoints, their slugs by id, and the number of problems."""
-        common = await visit.call("list_endpoints")
+        common = {"endpoints": (await visit.call("list_endpoints"))["endpoints"]}  # only the first page
         slugs = {endpoint["id"]: endpoint["slug"] for endpoint in common["endpoints"]}
         data = await self.function(visit, **visit.request.path_params)
         if "problem_count" not in data:
@@ -33,8 +33,8 @@ class Page:
         return common | {"slugs": slugs} | data
 
 
-async def endpoints(_: Visit) -> Json:
-    return {}  # Page.load reads the endpoints
+async def endpoints(visit: Visit) -> Json:
+    return await visit.call_with_query("list_endpoints", "before")
 
 
 async def endpoint(visit: Visit, slug: str) -> Json:
@@ -44,6 +44,7 @@ async def endpoint(visit: Visit, slug: str) -> Json:
         | await visit.call("list_notify_hooks", endpoint=slug)
         | await visit.call("list_queues", endpoint=slug)
         | await visit.call("list_claims", endpoint=slug, limit=6)
+        | {"next_before": None}  # it would be that of any of these lists
     )
 
 
@@ -52,7 +53,7 @@ async def endpoint_settings(visit: Visit, slug: str) -> Json:
 
 
 async def webhooks(visit: Visit) -> Json:
-    return await visit.call("list_webhooks")
+    return await visit.call_with_query("list_webhooks", "before")
 
 
 async def webhook(visit: Visit, id: str) -> Json:
@@ -78,7 +79,7 @@ async def deliveries(visit: Visit) -> Json:
 
 async def refused_deliveries(visit: Visit) -> Json:
     refused = await visit.call_with_query("list_refused_deliveries", "endpoint", "webhook", "before")
-    return refused | await visit.call("list_webhooks")
+    return refused | {"webhooks": (await visit.call("list_webhooks"))["webhooks"]}
 
 
 async def quarantine(visit: Visit) -> Json:
@@ -94,18 +95,24 @@ async def delivery(visit: Visit, id: str) -> Json:
 
 
 async def hooks(visit: Visit) -> Json:
-    return await visit.call("list_notify_hooks")
+    return await visit.call_with_query("list_notify_hooks", "before")
 
 
 async def hook(visit: Visit, id: str) -> Json:
-    for row in (await visit.call("list_notify_hooks"))["hooks"]:
-        if row["id"] == id:
-            return {"hook": row} | await visit.call_with_query("list_hook_calls", "before", id=id)
+    page: Json = {"next_before": None}
+    while "next_before" in page:
+        page = await visit.call("list_notify_hooks", before=page["next_before"])
+        for row in page["hooks"]:
+            if row["id"] == id:
+                return {"hook": row} | await visit.call_with_query("list_hook_calls", "before", id=id)
     raise ApiError("not_found", "You have no notify hook with this id.")
 
 
 async def audit(visit: Visit) -> Json:
-    return await visit.call_with_query("list_audit", "endpoint", "subject", "before")
+    query = visit.request.query_params
+    filters = {name: query.get(name, "").strip() for name in ("endpoint", "subject", "credential", "operation")}
+    max_age = 10 if filters["credential"] or filters["operation"] else 0  # these filters may read the whole log
+    return await visit.call_cached(max_age, "list_audit", **filters, before=query.get("before"))
 
 
 async def health(visit: Visit) -> Json:
@@ -113,7 +120,7 @@ async def health(visit: Visit) -> Json:
 
 
 async def sessions(visit: Visit) -> Json:
-    return await visit.call("list_sessions") | await visit.call("list_tokens")
+    return await visit.call("list_sessions") | await visit.call_with_query("list_tokens", "before")
 
 
 PAGES = [

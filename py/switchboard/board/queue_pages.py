@@ -46,9 +46,6 @@ async def read_queues(visit: Visit, slug: str | None = None, name: str | None = 
     period = visit.request.query_params.get("period")
     statistics = await visit.call_cached(30, "get_statistics", endpoint=slug, queue=name, period=period)
     throughput = {(row["endpoint"], row["queue"]): row for row in statistics["throughput"]}
-    rows = [
-        row | throughput.get((row["endpoint"], row["queue"]), {"completed": 0})
-        for row in (await visit.call("list_queues", endpoint=slug))["queues"]
-        if name in (None, row["queue"])
-    ]
-    return statistics | {"queues": rows}
+    page = await visit.call_with_query("list_queues", "before", endpoint=slug, queue=name)
+    rows = [row | throughput.get((row["endpoint"], row["queue"]), {"completed": 0}) for row in page["queues"]]
+    return statistics | page | {"queues": rows}

@@ -8,7 +8,7 @@ from starlette.responses import HTMLResponse, RedirectResponse
 
 from switchboard.board.actions import ACTIONS
 from switchboard.board.filters import FILTERS
-from switchboard.errors import CODES, HEADERS, ApiError
+from switchboard.errors import ApiError
 from switchboard.operations import Json
 
 SECURITY_HEADERS = {
@@ -44,8 +44,9 @@ class Renderer:
         html = self._templates.get_template(template).render(context, error=error)
         # These characters would let a title reverse the text around it.
         html = DIRECTION_CONTROLS.sub(lambda match: f"\\u{ord(match[0]):04x}", html)
-        status = CODES[error.code][1] if error else 200
-        return HTMLResponse(html, status, SECURITY_HEADERS | HEADERS.get(status, {}))
+        if error:
+            return HTMLResponse(html, error.status, SECURITY_HEADERS | error.headers)
+        return HTMLResponse(html, headers=SECURITY_HEADERS)
 
     def redirect(self, path: str) -> RedirectResponse:
         """Go to a path of the board, which may have a query. Anything else goes to the overview."""

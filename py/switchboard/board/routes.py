@@ -4,28 +4,30 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from urllib.parse import urlencode
 
+from cachetools import TTLCache
+from sse_starlette import EventSourceResponse
 from starlette.requests import Request
-from starlette.responses import RedirectResponse, Response, StreamingResponse
+from starlette.responses import RedirectResponse, Response
 from starlette.routing import BaseRoute, Mount, Route
 from starlette.staticfiles import StaticFiles
 from starlette.types import Scope
 
 from switchboard.board.actions import ACTIONS
 from switchboard.board.bulk import bulk_action, bulk_cookie, bulk_notice
-from switchboard.board.cache import Cache
 from switchboard.board.forms import parse_arguments, read_form
 from switchboard.board.live import LiveUpdates
 from switchboard.board.pages import PAGES, Page
 from switchboard.board.rendering import SECURITY_HEADERS, Renderer
-from switchboard.board.sessions import Cookie, check_csrf_token, csrf_token
 from switchboard.board.sign_in import SignIn
 from switchboard.board.visit import Visit, is_live
 from switchboard.config import Settings
 from switchboard.errors import ApiError
+from switchboard.http.bodies import Bodies
+from switchboard.http.rates import RateLimits
+from switchboard.http.sessions import Cookie, check_csrf_token, csrf_token
+from switchboard.listener import Listener
 from switchboard.operations import Json, Operations
 from switchboard.register import OPERATIONS
-from switchboard.server.limits import RateLimits
-from switchboard.server.listener import Listener
 
 # An answer with one of these keys is shown on a page of its own, because it cannot be read again.
 SHOWN_ONCE = {"url": "URL", "credential": "Credential", "signing_secret": "Signing secret", "token": "Operator token"}
@@ -41,15 +43,18 @@ class Assets(StaticFiles):
 
 
 class Board:
-    def __init__(self, settings: Settings, operations: Operations, listener: Listener, limits: RateLimits) -> None:
+    def __init__(
+        self, settings: Settings, operations: Operations, listener: Listener, limits: RateLimits, bodies: Bodies
+    ) -> None:
+        self._bodies = bodies
         self._live = LiveUpdates(operations, listener)
         self._operations = operations
-        self._cache = Cache()
+        self._cache: TTLCache[str, tuple[float, Json]] = TTLCache(200, ttl=60)
         self._limits = limits
         self._renderer = Renderer(settings.base_url)
         self._session_cookie = Cookie("session", settings.base_url)
         self._notice_cookie = Cookie("notice", settings.base_url)
-        self._sign_in = SignIn(settings, operations.database, limits, self._renderer)
+        self._sign_in = SignIn(settings, operations.database, limits, bodies, self._renderer)
 
     def routes(self) -> list[BaseRoute]:
         routes = [Mount("/static", Assets(packages=[("switchboard.board", "static")])), *self._sign_in.routes()]
@@ -77,11 +82,12 @@ class Board:
             return self._renderer.page("error.html", context, error)
 
     async def _authenticate(self, request: Request) -> Visit:
-        caller = await self._operations.authenticate(self._session_cookie.get(request))
-        if caller is None or caller.kind != "session":
-            self._limits.limit_failures(request)
+        session = self._session_cookie.get(request)
+        find = partial(self._operations.authenticate, session, "session")
+        caller = await self._limits.look_up(request, session, find) if session else None
+        if caller is None:
             raise ApiError("unauthenticated", "The session has ended. Sign in again.")
-        self._limits.limit_requests(caller.id)
+        await self._limits.count_request(caller)
         return Visit(request, caller, self._operations, self._cache)
 
     async def _show(self, page: Page, visit: Visit) -> Response:
@@ -94,7 +100,7 @@ class Board:
         return response
 
     async def _submit(self, page: Page, visit: Visit) -> Response:
-        form = await read_form(visit.request)
+        form = await read_form(visit.request, self._bodies, visit.caller.share)
         check_csrf_token(visit.caller.credential, form.get("_csrf", ""))
         operation = form.get("_operation", "")
         is_bulk = operation == "change_todos"
@@ -120,9 +126,7 @@ class Board:
         def render(context: Json) -> str:
             return str(self._render(visit, page.template, context | {"is_live": True}).body, "utf-8")
 
-        events = self._live.stream(visit, page.load, render)
-        headers = SECURITY_HEADERS | {"X-Accel-Buffering": "no"}
-        return StreamingResponse(events, headers=headers, media_type="text/event-stream")
+        return EventSourceResponse(self._live.open(visit, page.load, render), headers=SECURITY_HEADERS, ping=0)
 
     def _render(self, visit: Visit, template: str, context: Json, error: ApiError | None = None) -> Response:
         common = {

@@ -11,15 +11,19 @@ from starlette.routing import BaseRoute, Route
 from switchboard.board.forms import read_form
 from switchboard.board.oidc import CALLBACK_PATH, Provider
 from switchboard.board.rendering import Renderer
-from switchboard.board.sessions import SESSION_SECONDS, Cookie, check_csrf_token
 from switchboard.config import Settings
-from switchboard.database import Database
+from switchboard.database import ANONYMOUS, Database, Share
 from switchboard.errors import ApiError
-from switchboard.server.limits import RateLimits
+from switchboard.http.bodies import Bodies
+from switchboard.http.rates import RateLimits
+from switchboard.http.sessions import SESSION_SECONDS, Cookie, check_csrf_token
 
 
 class SignIn:
-    def __init__(self, settings: Settings, database: Database, limits: RateLimits, renderer: Renderer) -> None:
+    def __init__(
+        self, settings: Settings, database: Database, limits: RateLimits, bodies: Bodies, renderer: Renderer
+    ) -> None:
+        self._bodies = bodies
         self._database = database
         self._limits = limits
         self._renderer = renderer
@@ -44,7 +48,7 @@ class SignIn:
         try:
             return await handler(request)
         except ApiError as error:
-            self._limits.limit_failures(request)
+            await self._limits.count_failure(request)
             return await self._show(request, error)
 
     async def _show(self, request: Request, error: ApiError | None = None) -> Response:
@@ -53,8 +57,9 @@ class SignIn:
         return self._renderer.page("sign_in.html", context, error)
 
     async def _sign_in_with_secret(self, request: Request) -> Response:
-        form = await read_form(request)
-        session = await self._database.value("select switchboard_server.sign_in(%s)", form.get("secret", "").strip())
+        secret = (await read_form(request, self._bodies)).get("secret", "").strip()
+        await self._limits.refuse_guess(request, secret)
+        session = await self._database.value("select switchboard_server.sign_in(%s)", secret, share=ANONYMOUS)
         if session is None:
             raise ApiError("unauthenticated", "This link or token is not valid, or no longer valid. Get a new one.")
         return await self._replace_session(request, session, request.query_params.get("next", "/"))
@@ -74,9 +79,10 @@ class SignIn:
         return response
 
     async def _sign_out(self, request: Request) -> Response:
-        form, session = await read_form(request), self._session_cookie.get(request)
+        form, session = await read_form(request, self._bodies), self._session_cookie.get(request)
         check_csrf_token(session, form.get("_csrf", ""))
-        await self._database.value("select switchboard_server.sign_out(%s)", session)
+        # Anybody can get this far, so these calls have a share of their own.
+        await self._database.value("select switchboard_server.sign_out(%s)", session, share=Share("sign-out"))
         response = self._renderer.redirect("/sign-in")
         self._session_cookie.delete(response)
         return response

@@ -19,7 +19,8 @@ async def todos(visit: Visit) -> Json:
 
 
 async def todo(visit: Visit, id: str) -> Json:
-    page = await visit.call("get_todo", id=id) | await visit.call("todo_history", id=id)
+    page = await visit.call("get_todo", id=id) | await visit.call("todo_history", id=id, limit=12)
+    page["endpoint"] = (await visit.call("get_endpoint", endpoint=page["todo"]["endpoint"]))["endpoint"]
     if event_id := page["todo"].get("event_id"):
         with suppress(ApiError):  # a delivery can be deleted before its todo
             page |= await visit.call("get_event", id=event_id)

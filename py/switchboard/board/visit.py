@@ -1,10 +1,12 @@
 """A request of a signed-in operator. Pages run their operations through it."""
 
+import math
+import time
 from dataclasses import dataclass
 
+from cachetools import TTLCache
 from starlette.requests import Request
 
-from switchboard.board.cache import Cache
 from switchboard.board.forms import parse_arguments
 from switchboard.errors import ApiError
 from switchboard.operations import Caller, Json, Operations
@@ -16,21 +18,23 @@ class Visit:
     request: Request
     caller: Caller
     operations: Operations
-    cache: Cache
+    cache: TTLCache[str, tuple[float, Json]]  # when each response was read
 
     async def call(self, operation: str, /, **arguments: object) -> Json:
         """Run an operation as the operator. Raises ApiError if it is refused."""
         response = await self.operations.call(self.caller, operation, arguments)
         if "error" in response:
-            raise ApiError(response["error"]["code"], response["error"]["message"])
+            raise ApiError.from_body(response)
         return response
 
     async def call_cached(self, max_age: float, operation: str, /, **arguments: object) -> Json:
         """Like call, but a live update may get a response up to max_age seconds old. Do not modify it."""
-        if not is_live(self.request):
-            max_age = 0
-        key = f"{self.caller.id} {operation} {arguments}"
-        return await self.cache.get(key, max_age, lambda: self.call(operation, **arguments))
+        key, now = f"{self.caller.id} {operation} {arguments}", time.monotonic()
+        read_at, response = self.cache.get(key, (-math.inf, {}))
+        if not is_live(self.request) or read_at <= now - max_age:
+            response = await self.call(operation, **arguments)
+            self.cache[key] = (now, response)
+        return response
 
     async def call_with_query(self, operation: str, *names: str, **arguments: object) -> Json:
         """Like call, but also passes the query parameters with these names."""

@@ -1,20 +1,18 @@
 """Gives a command its settings and its connection: to SWITCHBOARD_DATABASE_URL, or to the database of `up`."""
 
-import json
 from collections.abc import Iterator
 from contextlib import contextmanager
-from functools import partial
 
 import click
 import psycopg
 from psycopg.types.json import set_json_loads
 from pydantic import BaseModel, HttpUrl, ValidationError
 
+from switchboard.app.logs import configure_logging
 from switchboard.config import Settings
-from switchboard.database import connection_parameters, parse_number, to_api_error
+from switchboard.database import connection_parameters, parse_json, to_api_error
 from switchboard.errors import CODE_BY_SQLSTATE, ApiError
 from switchboard.paths import DOCS
-from switchboard.server.logs import configure_logging
 
 RUNNING_FILE = "running.json"
 
@@ -66,7 +64,7 @@ def connect(settings: Settings) -> psycopg.Connection:
         reason = str(error).splitlines()[0].rpartition("failed: ")[2].removeprefix("FATAL:").strip()
         message = f"Cannot connect to the database ({reason}). Start it, or correct SWITCHBOARD_DATABASE_URL."
         raise ApiError("unavailable", message) from None
-    set_json_loads(partial(json.loads, parse_int=parse_number, parse_float=parse_number), connection)
+    set_json_loads(parse_json, connection)
     return connection
 
 

@@ -10,12 +10,12 @@ import psycopg
 from psycopg import Connection
 
 from switchboard.cli.connection import connect, find_settings
-from switchboard.cli.migrate import installed_checksum, schema_checksum
 from switchboard.cli.output import escape, print_json
 from switchboard.config import Settings
 from switchboard.crypto import Keyring
 from switchboard.database import describe
 from switchboard.errors import ApiError
+from switchboard.migrations import installed_checksum, schema_checksum
 from switchboard.paths import DOCS
 
 SUBJECTS_SHOWN = 3

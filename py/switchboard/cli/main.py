@@ -49,7 +49,11 @@ def main() -> None:
 @main.command("up", epilog="Example: SWITCHBOARD_PORT=9000 switchboard up")
 @click.option("--json", "as_json", is_flag=True, help="Print the connection details as one line of JSON.")
 def up_command(as_json: bool) -> None:
-    """Run the server with an embedded PostgreSQL."""
+    """Run the server with a PostgreSQL of its own.
+
+    It uses the programs of an installed PostgreSQL 15 or later, or else downloads them once. The data is kept in
+    .switchboard. If you choose another folder with SWITCHBOARD_DATA_DIR, set it for the other commands too.
+    """
     from switchboard.cli.up import up
 
     settings = load_settings()
@@ -73,8 +77,8 @@ def serve_command() -> None:
 @json_option
 def migrate_command(as_json: bool) -> None:
     """Install or upgrade the database at SWITCHBOARD_DATABASE_URL."""
-    from switchboard.cli.migrate import migrate
     from switchboard.cluster.shards import is_proxy, migrate_cluster
+    from switchboard.migrations import migrate
 
     url = load_settings("database_url").database_url
     with report_errors():

@@ -20,7 +20,7 @@ GROUPS = {
     "human": "Manage people, their tokens and their access to the board.",
     "human identity": "Manage the OpenID Connect accounts that can sign in.",
     "human session": "List and end sessions on the board.",
-    "human token": "Create, list and revoke tokens for the REST API.",
+    "human token": "Create, list, rotate and revoke tokens for the REST API.",
     "queue": "List, pause and resume queues, and set their budgets.",
     "queue budget": "Show, set and clear the limits on claims from a queue.",
     "route": "Send the deliveries of a webhook to more endpoints.",

@@ -31,9 +31,11 @@ COLUMNS = {
     "status used remaining in_flight max_in_flight next_eligible_at window_resets_at pause_reason",
     "refused_deliveries": "received_at reason webhook_id endpoint id",
     "self_feeding_queues": "endpoint queue count actor webhook_id",
+    "sessions": "id signed_in_with human last_used_at created_at expires_at created_by ends_with",
     "throughput": "endpoint queue completed",
     "todos": "id status blocked_on title reason "
     "payload result queue endpoint attempt created_at owner next_retry_at available_at",
+    "tokens": "id name human last_used_at expires_at created_by ends_with created_at",
     "webhooks": "id endpoint queue source_type quarantine ignored created_at",
 }
 FIRST_FIELDS = ["id", "lease_token", "slug", "name", "title", "endpoint", "queue", "state", "status"]

@@ -2,6 +2,7 @@
 
 import json
 import shlex
+from functools import partial
 from typing import Any
 
 import click
@@ -26,7 +27,7 @@ POLICY_OPTIONS = [
     *(click.Option([f"--per-{name}"], type=int, metavar="N", help=f"At most N claims per {name}.") for name in PERIODS),
     click.Option(["--tz"], metavar="ZONE", help="The time zone of the window. Default UTC."),
     click.Option(["--start"], metavar="HH:MM", help="When the window starts. Default 00:00."),
-    click.Option(["--weekday"], metavar="DAY", help="The first day of a weekly window, Mon to Sun."),
+    click.Option(["--weekday"], metavar="DAY", help="The first day of a weekly window, Mon to Sun. Default Mon."),
     click.Option(["--max-in-flight"], type=int, metavar="N", help="At most N todos claimed at the same time."),
 ]
 
@@ -41,7 +42,19 @@ def build_parameters(schema: Json) -> list[click.Parameter]:
             parameters.append(click.Argument(["each_id"], nargs=-1, required=True, metavar="ID...", help=IDS_HELP))
         else:
             parameters.append(build_parameter(name, schema["properties"][name], name in schema["required"]))
+    for name in optional_positions(schema):
+        argument = partial(click.Argument, required=False, metavar=f"[{name.upper()}]", help=f"The same as --{name}.")
+        parameters.append(
+            argument([f"positional_{name}"], shell_complete=complete_endpoint if name == "endpoint" else None)
+        )
     return parameters
+
+
+def optional_positions(schema: Json) -> list[str]:
+    """A command that shows all endpoints also takes [ENDPOINT] [QUEUE], as `queue budget show` does in SPEC-0030."""
+    if schema["required"] or "endpoint" not in schema["properties"]:
+        return []
+    return [name for name in ("endpoint", "queue") if name in schema["properties"]]
 
 
 def build_parameter(name: str, schema: Json, required: bool) -> click.Parameter:
@@ -90,6 +103,9 @@ def choose_type(name: str, schema: Json) -> tuple[Any, str, str]:
 def build_arguments(schema: Json, values: dict[str, Any]) -> Json:
     """Turn the values that click has parsed into the arguments of the operation."""
     given = {name: value for name, value in values.items() if value not in (None, ())}
+    for name in optional_positions(schema):
+        if (value := given.get(f"positional_{name}")) and given.setdefault(name, value) != value:
+            raise click.UsageError(f"Give either {name.upper()} or --{name}.")
     properties = schema["properties"]
     arguments = {name: parse_value(name, properties[name], given[name]) for name in given if name in properties}
     if "policy" in properties:
@@ -127,6 +143,8 @@ def build_policy(given: dict[str, Any]) -> Json:
     periods = [period for period in PERIODS if f"per_{period}" in given]
     window = {name: given[name] for name in ("tz", "start", "weekday") if name in given}
     policy = {"max_in_flight": given["max_in_flight"]} if "max_in_flight" in given else {}
+    if periods == ["week"]:
+        window.setdefault("weekday", "Mon")
     if len(periods) == 1:
         return policy | {"max_claims_per_window": given[f"per_{periods[0]}"], "window": window | {"period": periods[0]}}
     if periods or window or not policy:

@@ -1,6 +1,6 @@
 """Runs operations through switchboard.run, with the privileges of the database login."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 
 import psycopg
@@ -17,6 +17,7 @@ class Runner:
     connection: psycopg.Connection
     settings: Settings
     person: str | None
+    _slugs: dict[str, str] = field(default_factory=dict)
 
     def run(self, operation: str, arguments: Json, needs_secret: bool) -> Json:
         """Return the operation's response. A text that the database returns in pieces is read to its end."""
@@ -29,7 +30,9 @@ class Runner:
         return add_secret_and_url(response, secret, self.settings.base_url)
 
     def find_slug(self, endpoint_id: str) -> str:
-        return self._slugs.get(endpoint_id, endpoint_id)
+        if endpoint_id not in self._slugs:
+            self._slugs[endpoint_id] = self._execute("get_endpoint", {"endpoint": endpoint_id})["endpoint"]["slug"]
+        return self._slugs[endpoint_id]
 
     @cached_property
     def _keyring(self) -> Keyring:
@@ -43,10 +46,6 @@ class Runner:
                 "If the old key is lost, first rotate one signing secret on the board or over REST.",
             )
         return keyring
-
-    @cached_property
-    def _slugs(self) -> dict[str, str]:
-        return {endpoint["id"]: endpoint["slug"] for endpoint in self._execute("list_endpoints", {})["endpoints"]}
 
     def _execute(self, operation: str, arguments: Json, encrypted_secret: bytes | None = None) -> Json:
         [(response,)] = self.connection.execute(

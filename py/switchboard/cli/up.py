@@ -1,8 +1,10 @@
-"""Run the server with an embedded PostgreSQL, a first endpoint and a GitHub webhook."""
+"""Run the server with a PostgreSQL of its own, a first endpoint and a GitHub webhook."""
 
+import importlib
 import os
 import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 from secrets import token_hex
@@ -15,14 +17,13 @@ from psycopg.types.json import Jsonb
 from pydantic import BaseModel, Field
 
 from switchboard.cli.connection import RUNNING_FILE, RunningServer
-from switchboard.cli.migrate import migrate
 from switchboard.cli.serve import open_port
 from switchboard.cli.welcome import ConnectionDetails, format_welcome
 from switchboard.config import Settings
 from switchboard.crypto import Keyring, generate_key, generate_signing_secret
 from switchboard.embedded.files import lock_folder, open_private
 from switchboard.embedded.postgres import EmbeddedPostgres
-from switchboard.server.app import HttpServer
+from switchboard.migrations import migrate
 
 HUMAN, ENDPOINT, QUEUE = "me", "agent", "github"
 
@@ -50,14 +51,19 @@ class Secrets(BaseModel):
 
 
 def up(settings: Settings, as_json: bool) -> None:
-    with lock_folder(settings.data_dir) as folder, open_port(settings) as listener:
+    with lock_folder(settings.data_dir) as folder, open_port(settings) as listener, ThreadPoolExecutor() as threads:
+        # Importing the server takes seconds, so it happens while PostgreSQL is downloaded, started and migrated.
+        loading = threads.submit(importlib.import_module, "switchboard.app.server")
         secrets = Secrets.load(folder)
         settings.encryption_keys = f"{settings.encryption_keys},{secrets.encryption_key}".lstrip(",")
-        postgres = EmbeddedPostgres(folder, secrets.superuser_password)
+        postgres = EmbeddedPostgres(folder, secrets.superuser_password, settings)
         with postgres.run() as process:
             admin_url = prepare_database(postgres, secrets)
+            loading.result()
+            from switchboard.app.server import HttpServer
+
             create_first_endpoint(admin_url, settings, secrets, folder)
-            details = read_connection_details(admin_url, settings, secrets, folder)
+            details = read_connection_details(admin_url, settings, secrets, postgres)
             settings.database_url = postgres.url("switchboard_server", secrets.server_password)
             server = HttpServer(settings)
 
@@ -67,7 +73,7 @@ def up(settings: Settings, as_json: bool) -> None:
 
             threading.Thread(target=stop_when_postgres_ends, daemon=True).start()
             with share_with_commands(admin_url, settings, secrets, folder):
-                click.echo(details.model_dump_json() if as_json else format_welcome(details))
+                click.echo(details.model_dump_json() if as_json else format_welcome(details, settings.data_dir))
                 server.run([listener])
             if process.returncode is not None:
                 raise click.ClickException(f"PostgreSQL has stopped. See {postgres.log_file}, then start again.")
@@ -113,7 +119,9 @@ def create_first_endpoint(admin_url: str, settings: Settings, secrets: Secrets, 
         secrets.save(folder)  # before the commit: the database cannot show these secrets again
 
 
-def read_connection_details(admin_url: str, settings: Settings, secrets: Secrets, folder: Path) -> ConnectionDetails:
+def read_connection_details(
+    admin_url: str, settings: Settings, secrets: Secrets, postgres: EmbeddedPostgres
+) -> ConnectionDetails:
     """Leave out a credential or webhook that has been replaced or removed since the first start."""
     with psycopg.connect(admin_url) as connection:
         [(caller, encrypted_secret)] = connection.execute(
@@ -131,5 +139,6 @@ def read_connection_details(admin_url: str, settings: Settings, secrets: Secrets
         webhook_url=settings.base_url + secrets.webhook_path,
         signing_secret=encrypted_secret and Keyring(settings.encryption_keys).decrypt(encrypted_secret),
         database_url=admin_url,
-        folder=folder,
+        folder=postgres.folder,
+        programs=postgres.programs,
     )

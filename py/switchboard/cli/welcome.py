@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from pydantic import BaseModel
 
-from switchboard.embedded.files import BIN, find_site_packages
+from switchboard.config import Settings
 from switchboard.paths import DOCS
 
 EXAMPLE_BODY = '{"action":"opened","issue":{"number":1,"title":"Say hello"},"repository":{"full_name":"acme/app"}}'
@@ -22,10 +22,11 @@ class ConnectionDetails(BaseModel):
     signing_secret: str | None
     database_url: str
     folder: Path
+    programs: Path
 
 
-def format_welcome(details: ConnectionDetails) -> str:
-    psql = find_site_packages() / BIN / "psql"
+def format_welcome(details: ConnectionDetails, data_dir: Path) -> str:
+    psql = details.programs / "psql"
     database = urlsplit(details.database_url)
     return f"""
 Switchboard is running.
@@ -47,9 +48,16 @@ Switchboard is running.
 
    For a program: export DATABASE_URL={shlex.quote(details.database_url)}
 
-The manual is in {DOCS}.
+{format_data_dir_hint(data_dir)}The manual is in {DOCS}.
 The data is in {details.folder}. Press Ctrl-C to stop.
 """
+
+
+def format_data_dir_hint(data_dir: Path) -> str:
+    if data_dir == Settings.model_fields["data_dir"].default:
+        return ""
+    variable = f"SWITCHBOARD_DATA_DIR={shlex.quote(str(data_dir.absolute()))}"
+    return f"Other commands need the same data folder: export {variable}\n"
 
 
 def format_agent_step(details: ConnectionDetails) -> str:

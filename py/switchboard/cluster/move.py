@@ -17,10 +17,10 @@ from uuid import UUID
 from psycopg import Connection, errors
 from psycopg.rows import class_row
 
-from switchboard.cli.migrate import LOCK_ERRORS, retry
 from switchboard.cluster.shards import Cluster, check_version
 from switchboard.database import describe
 from switchboard.errors import ApiError
+from switchboard.migrations import LOCK_ERRORS, retry
 from switchboard.paths import DOCS
 
 # The tables with data of a person, in an order that satisfies their foreign keys.
@@ -36,7 +36,8 @@ TABLES = """
     where c.relnamespace = 'switchboard_private'::regnamespace and c.relkind = 'r'
     group by c.relname having c.relname = 'humans' or bool_or(a.attname in ('human_id', 'endpoint_id'))
     order by array_position('{humans, identities, endpoints, queues}', c.relname), c.relname"""
-LARGE_TABLES = {"todos", "attempts", "dependencies", "events", "outbox", "queue_statistics"}  # without foreign keys
+# These have no foreign keys.
+LARGE_TABLES = {"todos", "attempts", "dependencies", "events", "outbox", "queue_statistics", "audit_log"}
 # Waits for an earlier move that has lost its connection to the proxy, but can still commit on this shard.
 LOCK_SHARD = "lock table switchboard_migrations.migration_lock in exclusive mode"
 

@@ -6,11 +6,12 @@ from psycopg import Connection
 from psycopg.conninfo import conninfo_to_dict
 from psycopg.sql import quote
 
-from switchboard.cli.migrate import DB, schema_checksum
 from switchboard.cluster.catalog import Function, read_functions, read_types, read_views
+from switchboard.migrations import DB, schema_checksum
 
 FILES = [
     "functions/lib/errors.sql",
+    "functions/lib/paging.sql",
     "functions/monitoring/ranking.sql",
     "cluster/routing.sql",
     "cluster/calls.sql",

@@ -11,7 +11,10 @@ import psycopg
 from psycopg import Connection
 from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from switchboard.cli.migrate import (
+from switchboard.cluster.proxy import drop_foreign_tables, generate_schema, install_routing
+from switchboard.database import IS_PROXY, connection_parameters, shard_url
+from switchboard.errors import ApiError
+from switchboard.migrations import (
     CATALOG_RACES,
     DB,
     LOCK_ERRORS,
@@ -21,9 +24,6 @@ from switchboard.cli.migrate import (
     retry,
     schema_checksum,
 )
-from switchboard.cluster.proxy import drop_foreign_tables, generate_schema, install_routing
-from switchboard.database import IS_PROXY, connection_parameters, shard_url
-from switchboard.errors import ApiError
 from switchboard.operations import Json
 
 log = logging.getLogger(__name__)
@@ -258,12 +258,19 @@ def list_shards(url: str) -> Iterator[Json]:
     for name, address in shards:
         try:
             with psycopg.connect(**connection_parameters(shard_url(url, address))) as shard:
-                [(response,)] = shard.execute("select switchboard.run('list_humans')")
-            people = [human["name"] for human in response["humans"]]
+                people = list(read_people(shard))
         except psycopg.OperationalError:
             people = None
         shown = {key: value for key, value in conninfo_to_dict(address).items() if key not in ADDRESS_DEFAULTS}
         yield {"name": name, "address": make_conninfo("", **shown), "people": people}
+
+
+def read_people(shard: Connection) -> Iterator[str]:
+    query, page = "select switchboard.run('list_humans', jsonb_build_object('before', %s::text))", {"next_before": ""}
+    while "next_before" in page:
+        [(response,)] = shard.execute(query, [page["next_before"]])
+        yield from (human["name"] for human in response["humans"])
+        page = response
 
 
 def migrate_cluster(url: str) -> None:

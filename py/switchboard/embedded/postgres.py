@@ -1,31 +1,31 @@
-"""Starts and stops the embedded PostgreSQL. It listens on loopback only, and every login needs a password."""
+"""Starts and stops the PostgreSQL of `up`. It listens on loopback only, and every login needs a password."""
 
 import os
+import shutil
 import signal
 import socket
 import subprocess
+import sys
 import time
 import zlib
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from importlib.metadata import version
 from pathlib import Path
 from typing import IO
 
 from click import ClickException
 from psycopg import pq
 
+from switchboard.config import Settings
 from switchboard.embedded import files
+from switchboard.embedded.programs import find_programs
 from switchboard.paths import DOCS
 
 START_SECONDS = 300  # recovery after a crash can be slow
-INITDB_OPTIONS = [
-    "--username=postgres",
-    "--auth=scram-sha-256",
-    "--encoding=UTF8",
-    "--locale-provider=builtin",
-    "--builtin-locale=C.UTF-8",
-]
+INITDB_OPTIONS = ["--username=postgres", "--auth=scram-sha-256", "--encoding=UTF8"]
+# Both sort by code point, which no upgrade of the operating system changes, and know the case of all letters.
+LOCALE_FROM_17 = ["--locale-provider=builtin", "--builtin-locale=C.UTF-8"]
+LOCALE_BEFORE_17 = ["--lc-collate=C", "--lc-ctype=UTF-8" if sys.platform == "darwin" else "--lc-ctype=C.UTF-8"]
 SERVER_OPTIONS = [
     "--listen_addresses=127.0.0.1",
     "--unix_socket_directories=",
@@ -36,11 +36,11 @@ SERVER_OPTIONS = [
 
 
 class EmbeddedPostgres:
-    def __init__(self, folder: Path, superuser_password: str) -> None:
-        self._folder = folder
+    def __init__(self, folder: Path, superuser_password: str, settings: Settings) -> None:
+        self.folder = folder
         self._data = folder / "data"
         self._password = superuser_password
-        self._programs = files.install_programs(folder)
+        self._version, self.programs = find_programs(self._choose_version(settings.postgres_version), settings)
         self.log_file = folder / "postgres.log"
         self.port = 20_000 + zlib.crc32(bytes(folder)) % 10_000  # the same at every start, unless it is in use
 
@@ -49,15 +49,16 @@ class EmbeddedPostgres:
 
     @contextmanager
     def run(self) -> Iterator[subprocess.Popen[bytes]]:
-        with open(self._folder / "postgres.lock", "w", opener=files.open_private) as lock:
+        with open(self.folder / "postgres.lock", "w", opener=files.open_private) as lock:
             self._stop_orphan(lock)
             if not self._data.exists():
                 self._create_cluster(lock)
-            self._check_version()
             self.port = find_free_port(self.port)
             process = self._spawn(lock, "postgres", "-D", self._data, f"--port={self.port}", *SERVER_OPTIONS)
             try:
                 self._wait_until(lambda: self._is_ready(process))
+                for copy in self.folder.glob("programs-*"):  # made for root by Switchboard 1.0
+                    shutil.rmtree(copy)
                 yield process
             finally:
                 process.send_signal(signal.SIGINT)  # fast shutdown
@@ -77,30 +78,34 @@ class EmbeddedPostgres:
         pid_file.unlink(missing_ok=True)
 
     def _create_cluster(self, lock: IO[str]) -> None:
-        password_file = self._folder / "password"
+        password_file = self.folder / "password"
         with open(password_file, "w", opener=files.open_private) as file:
             file.write(self._password)
         files.change_owner(password_file)
         with files.create_atomically(self._data) as draft:
             files.change_owner(draft)
-            if self._spawn(lock, "initdb", "-D", draft, "--pwfile", password_file, *INITDB_OPTIONS).wait() != 0:
+            options = INITDB_OPTIONS + (LOCALE_FROM_17 if self._version >= 17 else LOCALE_BEFORE_17)
+            if self._spawn(lock, "initdb", "-D", draft, "--pwfile", password_file, *options).wait() != 0:
                 raise self._start_error()
         password_file.unlink()
 
-    def _check_version(self) -> None:
-        stored = (self._data / "PG_VERSION").read_text().strip()
-        installed = version(files.WHEEL).partition(".")[0]
-        if stored != installed:
+    def _choose_version(self, requested: int | None) -> int | None:
+        """Existing data keeps its major version."""
+        if not self._data.exists():
+            return requested
+        stored = int((self._data / "PG_VERSION").read_text())
+        if requested not in (stored, None):
             raise ClickException(
-                f"The data is from PostgreSQL {stored}, but this Switchboard includes PostgreSQL {installed}. "
-                f'To convert the data, follow "The embedded PostgreSQL" in {DOCS}/upgrading.md.'
+                f"The data is from PostgreSQL {stored}, but SWITCHBOARD_POSTGRES_VERSION is {requested}. "
+                f'Unset it, or convert the data: see "The PostgreSQL of `up`" in {DOCS}/upgrading.md.'
             )
+        return stored
 
     def _spawn(self, lock: IO[str], program: str, *arguments: str | Path) -> subprocess.Popen[bytes]:
         with open(self.log_file, "a", opener=files.open_private) as log:
             return subprocess.Popen(
-                [self._programs / program, *arguments],
-                cwd=self._folder,
+                [self.programs / program, *arguments],
+                cwd=self.folder,
                 env={"LC_ALL": "C", "TZ": "UTC"},
                 stdin=subprocess.DEVNULL,
                 stdout=log,

@@ -4,7 +4,8 @@ operations.json   the operations; the class Operation explains the keys
 arguments.json    the JSON Schema of each argument, which is the same in every operation
 objects.json      the JSON Schemas of the objects that responses share
 
-In arguments.json, "x-agents" is "refuse" for an argument that agents may not pass, and "omit description" if the name
+In arguments.json, every string and array has a limit, which SQL checks too.
+"x-agents" is "refuse" for an argument that agents may not pass, and "omit description" if the name
 is enough for them: the list of tools takes up an agent's context.
 """
 
@@ -99,12 +100,20 @@ def table_rows() -> list[Json]:
             "result_name": operation.result_name,
             "description": operation.description,
             "arguments": argument_types(operation.input_schema),
+            "limits": argument_limits(operation.input_schema),
             "required": operation.input_schema["required"],
             "agent_arguments": argument_types(operation.agent_schema) if operation.can_be_granted else None,
             "agent_required": operation.agent_schema["required"] if operation.can_be_granted else None,
         }
         for operation in OPERATIONS.values()
     ]
+
+
+def argument_limits(schema: Json) -> dict[str, int]:
+    properties = schema["properties"]
+    items = {f"{name}[]": rules["items"] for name, rules in properties.items() if "items" in rules}
+    limits = {name: rules.get("maxLength") or rules.get("maxItems") for name, rules in (properties | items).items()}
+    return {name: limit for name, limit in limits.items() if limit}
 
 
 def argument_types(schema: Json) -> dict[str, str]:

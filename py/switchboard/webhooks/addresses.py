@@ -1,13 +1,8 @@
 """Which addresses a notify hook may call. Without this check, a hook could reach the server's own network."""
 
-from ipaddress import IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+from ipaddress import IPv6Address, ip_address, ip_network
 
-Networks = list[IPv4Network | IPv6Network]
-
-
-def parse_networks(text: str) -> Networks:
-    return [ip_network(network) for network in text.replace(",", " ").split()]
-
+from switchboard.config import Networks
 
 PUBLIC_PORTS = (443, 8443)
 # is_global alone is not enough: it accepts multicast, and IPv6 addresses that lead to a private IPv4 address.

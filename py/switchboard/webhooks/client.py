@@ -10,7 +10,8 @@ from functools import partial
 import h11
 import httpx2
 
-from switchboard.webhooks.addresses import Networks, is_allowed
+from switchboard.config import Networks
+from switchboard.webhooks.addresses import is_allowed
 
 TIMEOUT_SECONDS = 5
 NEXT_ADDRESS_SECONDS = 2

@@ -1,23 +1,22 @@
 """Takes the calls of notify hooks from the outbox, signs and sends them. The database decides about retries."""
 
 import asyncio
-import base64
-import hmac
 import json
 import logging
-import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from uuid import UUID
 
-from switchboard.config import Settings
+from standardwebhooks import Webhook
+
+from switchboard.config import Settings, parse_networks
 from switchboard.crypto import Keyring
 from switchboard.database import Database
 from switchboard.errors import ApiError
+from switchboard.listener import ALL, Listener
 from switchboard.operations import Json
-from switchboard.server.listener import Listener
-from switchboard.webhooks.addresses import parse_networks
 from switchboard.webhooks.client import HookClient, HookError
 from switchboard.webhooks.signatures import decode_whsec
 
@@ -50,7 +49,7 @@ class HookSender:
         self._sending: set[HookCall] = set()
 
     async def run(self, listener: Listener) -> None:
-        with self._resolver, listener.subscribe() as subscription:
+        with self._resolver, listener.subscribe(ALL) as subscription:
             async with self._database.pool, asyncio.TaskGroup() as tasks:
                 while True:
                     calls = await self._take_calls()
@@ -96,13 +95,12 @@ class HookSender:
         secrets = [secret for encrypted in call.encrypted_secrets if (secret := self._keyring.decrypt(encrypted))]
         if not secrets:
             raise HookError("Cannot decrypt the secret. Add its key to SWITCHBOARD_ENCRYPTION_KEYS or rotate the hook.")
-        timestamp = int(time.time())
-        message = f"{call.id}.{timestamp}.".encode() + body
-        digests = [hmac.digest(decode_whsec(secret.encode()), message, "sha256") for secret in secrets]
+        now = datetime.now(UTC)
+        signatures = [Webhook(decode_whsec(secret.encode())).sign(str(call.id), now, body) for secret in secrets]
         return {
             "content-type": "application/json",
             "user-agent": "Switchboard",
             "webhook-id": str(call.id),
-            "webhook-timestamp": str(timestamp),
-            "webhook-signature": " ".join(f"v1,{base64.b64encode(digest).decode()}" for digest in digests),
+            "webhook-timestamp": str(int(now.timestamp())),
+            "webhook-signature": " ".join(signatures),
         }

@@ -13,10 +13,11 @@ from datetime import datetime
 
 from starlette.datastructures import Headers
 
-from switchboard.server.bearer import bearer_token
+from switchboard.http.bearer import bearer_token
 
 TOLERANCE_SECONDS = 300
 MAX_SIGNATURES = 10
+MAX_JSON_VALUES = 300_000
 ID_AND_EVENT_HEADERS = (
     "x-github-delivery",
     "x-github-event",
@@ -141,6 +142,8 @@ def parse_timestamp(text: bytes) -> float:
 
 def parse_created_at(body: bytes) -> float:
     """Read created_at from a JSON object: Unix time, or ISO 8601 with a time zone."""
+    if sum(map(body.count, b",[{")) > MAX_JSON_VALUES:  # parsing them would take hundreds of megabytes
+        raise VerificationError("invalid_timestamp")
     with suppress(ValueError, RecursionError):
         match json.loads(body, parse_int=float):
             case {"created_at": float(seconds)}:

@@ -2,7 +2,7 @@
 
 select bind_login('$slug', '$login');
 select run('add_identity', '{"human": "$person", "issuer": "https://example.com", "account": "$person"}');
-select sign_in(null, 'https://example.com', '$person');
+select call(call(sign_in(null, 'https://example.com', '$person'), 'create_token')->>'token', 'create_token');
 select run('create_notify_hook', '{"endpoint": "$slug", "url": "https://example.com/hook"}', '\x00ff');
 select receive_delivery(token, convert_to('{"text": "a\tb\\ ü"}', 'UTF8'), '{}'), refuse_delivery(token, 'invalid_signature')
 from run('create_webhook', '{"endpoint": "$slug", "queue": "inbox", "source_type": "open"}') webhook,

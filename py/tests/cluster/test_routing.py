@@ -24,7 +24,18 @@ SAMPLE = """
     from unnest('{other,middle,agent,middle,agent,other,other}'::text[]) slug,
          run('create_webhook', jsonb_build_object('endpoint', slug, 'queue', 'inbox', 'source_type', 'generic')) answer,
          split_part(answer->>'path', '/', 4) token;
-    select aggregate_statistics(), advance_clock('4 minutes')"""
+    select aggregate_statistics(), advance_clock('4 minutes');
+    select run('add_identity', jsonb_build_object('human', name, 'issuer', 'a', 'account', name)),
+           sign_in(null, 'a', name), advance_clock('1 second')
+    from unnest('{bob,abe,ada}'::text[]) name"""
+# Makes every item too large to share a page.
+SMALL_PAGES = """
+    set search_path = switchboard, switchboard_private;
+    do $$ declare v_command text; begin
+        for v_command in select replace(pg_get_functiondef(oid), 'v_bytes > 1000000', 'v_bytes > 1') from pg_proc
+                         where proname in ('first_page', 'op_list_todos')
+        loop execute v_command; end loop;
+    end $$"""
 
 
 def run(connection: psycopg.Connection, operation: str, **arguments: object) -> Any:
@@ -32,7 +43,7 @@ def run(connection: psycopg.Connection, operation: str, **arguments: object) -> 
 
 
 def without_ids(answer: Any) -> str:
-    return re.sub(r"[0-9a-f-]{36}", "ID", json.dumps(answer, indent=1))
+    return re.sub(r"[0-9a-f-]{36,}", "ID", json.dumps(answer, indent=1))
 
 
 def read_pages(connection: psycopg.Connection, name: str, **arguments: object) -> list[str]:
@@ -51,7 +62,7 @@ def test_new_people_are_spread_over_the_shards(cluster: Databases) -> None:
 
 
 def test_merged_lists_equal_those_of_a_single_database(helpers_cluster: Databases, helpers_database_url: str) -> None:
-    whole = ["humans", "endpoints", "queues", "totals", "webhooks", "notify_hooks"]
+    whole = ["humans", "endpoints", "queues", "totals", "webhooks", "notify_hooks", "sessions", "identities"]
     limited = ["todos", "events", "refused_deliveries", "claims", "questions", "problems"]
     calls = [("get_health", {}), ("admission_status", {}), *((f"list_{name}", {}) for name in whole + limited)]
     calls += [(f"list_{name}", {"limit": 2}) for name in limited]
@@ -86,6 +97,19 @@ def test_pages_of_merged_lists_have_every_row_once(helpers_cluster: Databases) -
             for limit in 1, 3, 7:
                 assert read_pages(proxy, name, limit=limit) == ids[::-1]
         assert read_pages(proxy, "todos", limit=4, sort="oldest") == ids
+
+
+def test_lists_that_are_not_sorted_by_id_have_merged_pages_too(helpers_cluster: Databases) -> None:
+    with helpers_cluster.connect() as proxy:
+        proxy.execute(SAMPLE)
+        names = "humans", "endpoints", "queues", "totals", "webhooks", "claims", "questions", "tokens"
+        whole = {name: run(proxy, f"list_{name}")[name] for name in names}
+        helpers_cluster.query(SMALL_PAGES, on="s2")
+        for name in names:
+            pages = [run(proxy, f"list_{name}")]
+            while before := pages[-1].get("next_before"):
+                pages.append(run(proxy, f"list_{name}", before=before))
+            assert [item for page in pages for item in page[name]] == whole[name], name
 
 
 def test_a_name_is_taken_once_in_a_race_between_shards(cluster: Databases) -> None:
@@ -130,6 +154,7 @@ def test_an_agent_cannot_find_out_which_slugs_exist(cluster: Databases) -> None:
     assert cluster.query(*call) == cluster.query(*call, on="s1")
 
 
+@pytest.mark.needs("/proc")
 def test_the_proxy_does_not_turn_huge_numbers_into_text(helpers_cluster: Databases) -> None:
     helpers_cluster.query("call set_up()")
     with helpers_cluster.connect() as proxy:

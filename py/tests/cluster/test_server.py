@@ -15,10 +15,10 @@ from shell.rest import Operator, create_sample, list_operations
 from shell.support import KEY, http, lease, wait_until
 from shell.test_doorbell import LISTENER, open_stream
 from shell.test_hooks import create_hook, receiver
-from switchboard.agents import waiting
+from switchboard import waiting
 from switchboard.cluster.shards import add_shard, open_cluster, remove_shard
+from switchboard.listener import Subscription
 from switchboard.register import OPERATIONS
-from switchboard.server.listener import Subscription
 
 METRICS_TOKEN = "m" * 32
 SESSIONS = "select pid from pg_stat_activity where datname = current_database() and "
@@ -111,7 +111,7 @@ def test_a_shard_that_is_added_later_ends_a_wait(cluster, admin, start_server, t
     _, agent = vend_agents(admin, base_url)
     with patch.object(Subscription, "wait", autospec=True, side_effect=Subscription.wait) as wait:
         answer = threads.submit(agent.call, "claim_next", wait_seconds=50)
-        wait_until(lambda: any(call.args[0].ids for call in wait.call_args_list))  # the first claim found nothing
+        wait_until(lambda: any(call.args[1] > 10 for call in wait.call_args_list))  # the first claim found nothing
     [(created,)] = cluster.query("select id::text from create_todo('agent', 'work', 'a')", on="s2")
     assert answer.result(20)["todo"]["id"] == created
 

@@ -8,7 +8,7 @@ from threading import Event
 import pytest
 
 from cluster.commands import people, run
-from switchboard.cli import migrate
+from switchboard import migrations
 
 NEW_FUNCTION = """
     create or replace function switchboard.echo(p_endpoint text) returns text language sql as 'select p_endpoint';
@@ -19,11 +19,11 @@ NEW_FUNCTION = """
 @pytest.fixture
 def next_version(cluster, tmp_path, monkeypatch):
     """Gives the commands one more migration and one more function than the cluster has."""
-    db = shutil.copytree(migrate.DB, tmp_path / "db")
+    db = shutil.copytree(migrations.DB, tmp_path / "db")
     (db / "migrations/9999.next.sql").write_text("alter table switchboard_private.todos add constraint x check (true)")
     with (db / "functions/grants.sql").open("a") as file:
         file.write(NEW_FUNCTION)
-    monkeypatch.setattr(migrate, "DB", db)
+    monkeypatch.setattr(migrations, "DB", db)
 
 
 @contextmanager

@@ -27,6 +27,7 @@ ADAPTED = {
 }
 # `make test` runs enough files to call nearly every public function. `make stress` runs the others.
 IN_MAKE_TEST = [
+    "access/audit.sql",
     "access/encryption.sql",
     "access/endpoints.sql",
     "access/logins.sql",
@@ -49,6 +50,7 @@ STRESS = [pytest.mark.stress, pytest.mark.timeout(600)]
 FILES = [file for file in find_tests("**/*.sql") if file not in EXCLUDED]
 
 
+@pytest.mark.needs("pgTAP")
 @pytest.mark.parametrize("file", [pytest.param(file, marks=[] if file in IN_MAKE_TEST else STRESS) for file in FILES])
 def test_pgtap_through_the_proxy(file: str, helpers_cluster: Databases) -> None:
     """Each statement is a transaction of its own, because the views would keep their snapshot."""

@@ -3,7 +3,7 @@
 import pytest
 
 from servers import lock
-from switchboard.cli.migrate import migrate
+from switchboard.migrations import migrate
 
 from .support import JOBS, Session
 

@@ -1,7 +1,5 @@
 """SKIP LOCKED can wait (db/functions/todos/dependencies.sql). Only a debugger can stop a session at that moment."""
 
-import os
-import shutil
 import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -11,7 +9,7 @@ import pytest
 
 from .support import Connect, Session
 
-pytestmark = [pytest.mark.stress, pytest.mark.skipif(os.getuid() != 0 or not shutil.which("gdb"), reason="gdb as root")]
+pytestmark = [pytest.mark.stress, pytest.mark.needs("root", "gdb")]
 
 # Each call locks a or c, and then tries to lock b.
 CALLS = {

@@ -6,7 +6,7 @@ import psycopg
 import pytest
 
 from servers import Server
-from switchboard.cli.migrate import migrate
+from switchboard.migrations import migrate
 
 pytestmark = pytest.mark.slow
 

@@ -1,7 +1,6 @@
 """A small input cannot make PostgreSQL use much memory. 1e131000 takes 8 bytes to send, and 131 kB as text."""
 
 import json
-from pathlib import Path
 
 import psycopg
 import pytest
@@ -9,7 +8,7 @@ from psycopg.types.json import Jsonb
 
 from .support import Session, peak_megabytes
 
-pytestmark = pytest.mark.skipif(not Path("/proc/self/status").exists(), reason="needs /proc")
+pytestmark = pytest.mark.needs("/proc")
 
 FIELDS = ["action", "actor", "challenge", "event", "id", "label", "ref", "subject", "title", "type"]
 NESTED_FIELDS = ["event.channel", "event.text", "issue.number", "issue.title", "repository.full_name", "sender.login"]
@@ -38,8 +37,10 @@ def deliver(db: Session, token: str, body: str, headers: str = "{}", form_json: 
 
 @each_value
 def test_a_delivery_with_long_numbers_is_stored_in_little_memory(db: Session, value: str) -> None:
+    # Each delivery of "many" takes a second, and the other values try every field.
+    paths = ["title", "issue.title", "event.text"] if value == LONG_AS_TEXT["many"] else FIELDS + NESTED_FIELDS
     for token in add_webhook(db, "github"), add_webhook(db, "slack"), add_webhook(db, "generic"):
-        for path in FIELDS + NESTED_FIELDS:
+        for path in paths:
             body = "".join(f'{{"{name}":' for name in path.split(".")) + value + "}" * len(path.split("."))
             deliver(db, token, body, '{"x-github-event": "issues"}')
         deliver(db, token, "payload=", form_json=f'{{"event": {{"channel": {value}}}}}')

@@ -295,6 +295,7 @@ def test_lists_and_searches_do_not_read_through_ended_todos(large: Session) -> N
     load(large, 500, "pending", "20 days", queues=["short"])
     assert buffers(queue="short", status="pending") <= 800
     assert buffers(status="done", sort="oldest") <= 800
+    large.execute("analyze switchboard_private.todos")  # Otherwise the plan depends on the sample of the last one.
     assert buffers(status="done", search="nothing") <= 5000
     last = large.value("select id::text from todos where status = 'done' order by id desc offset 19999 limit 1")
     assert large.value("select run('list_todos', %s)", Jsonb({"search": last[-12:]}))["todos"][0]["id"] == last

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from servers import Server
-from switchboard.cli.migrate import migrate
+from switchboard.migrations import migrate
 
 from .support import JOBS, Session
 
@@ -22,8 +22,8 @@ WORK = """
 
 
 @pytest.fixture
-def server(pytestconfig):
-    server = Server(f"replication-{os.getpid()}", pytestconfig.getoption("postgres"))
+def server(postgres):
+    server = Server(f"replication-{os.getpid()}", postgres.version)
     server.start({"fsync": "off", "wal_level": "logical", "wal_retrieve_retry_interval": "50ms"})
     yield server
     server.remove()

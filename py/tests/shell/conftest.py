@@ -13,9 +13,9 @@ import pytest
 from psycopg.conninfo import make_conninfo
 
 from shell.support import KEY, Admin, environment, wait_until
+from switchboard.app.server import HttpServer
 from switchboard.cli.serve import open_port
 from switchboard.config import Settings
-from switchboard.server.app import HttpServer
 
 
 @pytest.fixture

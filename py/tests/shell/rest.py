@@ -72,7 +72,7 @@ def create_sample(operator, operation):
         operator.admin.column("select switchboard_server.sign_in(%s)", operator.token)
         return values | {"id": operator.run("list_sessions")["sessions"][0]["id"]}
     if resource == "tokens":
-        return values | {"id": operator.run("create_token")["id"]}
+        return values | {"id": operator.send("POST", "/tokens").json()["id"]}
     return values | create_todo(operator, queue, name)
 
 

@@ -4,7 +4,9 @@ import base64
 import hmac
 import json
 import os
+import socket
 import time
+from contextlib import contextmanager
 from dataclasses import dataclass
 
 import httpx2
@@ -29,12 +31,24 @@ def wait_until(condition, seconds=30):
 
 
 def environment(**settings):
-    inherited = {name: value for name, value in os.environ.items() if not name.startswith("SWITCHBOARD_")}
+    kept = "SWITCHBOARD_CACHE_DIR", "SWITCHBOARD_CONDA_CHANNEL"
+    inherited = {name: text for name, text in os.environ.items() if name in kept or not name.startswith("SWITCHBOARD_")}
     return inherited | {f"SWITCHBOARD_{name.upper()}": str(value) for name, value in settings.items()}
 
 
 def lease(todo):
     return {"id": todo["id"], "lease_token": todo["lease_token"]}
+
+
+@contextmanager
+def start_request(url, headers, body=b""):
+    """Send a POST on a socket of its own, and read nothing. The body may be unfinished."""
+    url = httpx2.URL(url)
+    lines = [f"{name}: {value}" for name, value in ({"host": "localhost"} | headers).items()]
+    with socket.create_connection((url.host, url.port), timeout=30) as connection:
+        connection.sendall("\r\n".join([f"POST {url.raw_path.decode()} HTTP/1.1", *lines, "", ""]).encode())
+        connection.sendall(body)
+        yield connection
 
 
 @dataclass
@@ -44,10 +58,12 @@ class Admin:
     def column(self, query, *parameters):
         return [row[0] for row in self.connection.execute(query, parameters or None)]
 
-    def vend(self, base_url, slug="agent", tools=TOOLS, channels=False, queues=("work",)):
-        self.column("select switchboard.create_human(%s)", f"owner-of-{slug}")
+    def vend(self, base_url, slug="agent", tools=TOOLS, channels=False, queues=("work",), person=None):
+        """Unless an existing person is given, the endpoint gets a new one."""
+        if person is None:
+            self.column("select switchboard.create_human(%s)", person := f"owner-of-{slug}")
         query = "select credential from switchboard.vend_endpoint(%s, %s, %s, %s, p_channels => %s)"
-        [credential] = self.column(query, f"owner-of-{slug}", slug, list(queues), tools, channels)
+        [credential] = self.column(query, person, slug, list(queues), tools, channels)
         return Agent(f"{base_url}/mcp/{slug}", credential)
 
     def create_todo(self, title="A todo", payload=None, slug="agent"):
@@ -67,6 +83,14 @@ class Admin:
             f"""select pid from pg_stat_activity
                 where datname = current_database() and pid <> pg_backend_pid() and {condition}"""
         )
+
+    def count_calls(self, *names):
+        """Make PL/pgSQL functions count their calls. Returns a function that reads the count."""
+        self.connection.execute("create sequence public.calls; grant usage on public.calls to public")
+        self.connection.execute("set check_function_bodies = off")
+        for definition in self.column("select pg_get_functiondef(oid) from pg_proc where proname = any (%s)", [*names]):
+            self.connection.execute(definition.replace("\nbegin\n", "\nbegin perform nextval('public.calls');\n", 1))
+        return lambda: self.column("select case when is_called then last_value else 0 end from public.calls")[0]
 
     def replace_function(self, name, body):
         """Give a public function another body, to make it slow or broken."""

@@ -19,15 +19,19 @@ import { Client } from "@modelcontextprotocol/sdk/client/index.js";
 import { StreamableHTTPClientTransport } from "@modelcontextprotocol/sdk/client/streamableHttp.js";
 """
 DEBIAN_DRIVERS = {"GO111MODULE": "off", "GOPATH": "/usr/share/gocode", "CLASSPATH": "/usr/share/java/postgresql.jar"}
+NODE = pytest.mark.needs("Node.js")
 
 
 @pytest.fixture
-def home(tmp_path):
-    (tmp_path / "node_modules").symlink_to(install_packages("typescript"))
+def home(request, tmp_path):
+    if NODE.mark in request.node.iter_markers():
+        (tmp_path / "node_modules").symlink_to(install_packages("typescript"))
     return tmp_path
 
 
-@pytest.fixture(params=["Python SDK", "TypeScript SDK", "TypeScript SDK 1"])
+@pytest.fixture(
+    params=["Python SDK", pytest.param("TypeScript SDK", marks=NODE), pytest.param("TypeScript SDK 1", marks=NODE)]
+)
 def sdk_example(request, base_url):
     example = Example.read(request.param.removesuffix(" 1"), base_url)
     if request.param == "TypeScript SDK 1":
@@ -54,6 +58,7 @@ def test_sdk_reports_a_failed_call(admin, base_url, sdk_example, home):
 
 
 @pytest.mark.slow
+@NODE
 def test_typescript_sdk_receives_the_doorbell(admin, agent):
     script = install_packages("typescript").parent / "doorbell.mjs"
     subprocess.run(["node", script, agent.url, agent.credential], check=True, timeout=60)
@@ -104,7 +109,12 @@ def worker_variables(admin, postgres, create_login, language):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "language",
-    ["Python", "Node.js", pytest.param("Go", marks=pytest.mark.stress), pytest.param("Java", marks=pytest.mark.stress)],
+    [
+        "Python",
+        pytest.param("Node.js", marks=NODE),
+        pytest.param("Go", marks=[pytest.mark.stress, pytest.mark.needs("Go")]),
+        pytest.param("Java", marks=[pytest.mark.stress, pytest.mark.needs("Java")]),
+    ],
 )
 def test_sql_worker_completes_todos(admin, home, language, worker_variables):
     jobs = [f"job-{number}" for number in range(12)]  # JDBC changes to the binary format after five calls.

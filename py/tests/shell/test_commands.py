@@ -110,6 +110,22 @@ def test_budget_options_become_a_policy(cli):
     }
 
 
+def test_the_budget_commands_take_the_arguments_of_spec_0030(cli):
+    cli.text("endpoint vend second a,b --as me")
+    policy = cli.json("queue budget set second a --per-week 5")["admission"]["policy"]
+    assert policy["window"] == {"period": "week", "weekday": "Mon", "tz": "UTC", "start": "00:00"}
+    cli.text("queue budget set second b --per-day 5")
+    cli.text("queue budget set agent work --per-hour 5")
+    for arguments, queues in (
+        ("", "a b work"),
+        ("second", "a b"),
+        ("second a", "a"),
+        ("--endpoint second --queue b", "b"),
+    ):
+        assert sorted(row["queue"] for row in cli.json(f"queue budget show {arguments}")["queues"]) == queues.split()
+    assert "either" in cli.text("queue budget show second --endpoint agent", 2)
+
+
 def test_printed_urls_and_secrets_work_and_a_body_comes_back_unchanged(cli, base_url):
     cli.settings["public_url"] = base_url
     fields = dict(line.split() for line in cli.text("endpoint vend second a,b --as me").splitlines()[:2])

@@ -1,30 +1,20 @@
 """Docker Compose as docs/operations.md describes it, and the database image on its own."""
 
 import json
-import secrets
 import shlex
-import shutil
 import socket
 import subprocess
 
 import psycopg
 import pytest
-from testcontainers.core.config import testcontainers_config
-from testcontainers.core.container import DockerContainer
-from testcontainers.core.wait_strategies import HealthcheckWaitStrategy
 
+from image import run_container
 from servers import ROOT
 from shell.support import Admin, Agent, Sender, environment, http, lease, wait_until
-from switchboard.cli.migrate import migrate
+from switchboard.migrations import migrate
 from test_sql import find_tests, run_pgtap
 
-pytestmark = [pytest.mark.stress, pytest.mark.timeout(1200)]
-
-
-@pytest.fixture(scope="module", autouse=True)
-def require_docker():
-    if not shutil.which("docker") or subprocess.run(["docker", "info"], capture_output=True).returncode != 0:
-        pytest.skip("Docker does not answer")
+pytestmark = [pytest.mark.stress, pytest.mark.timeout(1200), pytest.mark.needs("Docker")]
 
 
 @pytest.fixture
@@ -88,14 +78,8 @@ def test_compose_keeps_data_and_keys_through_a_restart_and_a_restore(compose, po
 @pytest.fixture(scope="module")
 def container_url():
     """The superuser's URL, without a database name."""
-    image, password = "switchboard-test-database", secrets.token_hex()
-    subprocess.run(["docker", "build", "--target=database", "--tag", image, ROOT], check=True)
-    testcontainers_config.ryuk_disabled = True  # it would need an image from a registry
-    container = DockerContainer(image)
-    container.ports["5432"] = ("127.0.0.1", None)  # with_exposed_ports would publish it on every address
-    with container.waiting_for(HealthcheckWaitStrategy()):
-        assert container.exec(["psql", "-c", f"alter role postgres password '{password}'"]).exit_code == 0
-        yield f"postgresql://postgres:{password}@127.0.0.1:{container.get_exposed_port(5432)}"
+    with run_container({}) as container:
+        yield container.url().removesuffix("/postgres")
 
 
 def test_the_pgtap_tests_pass_on_the_image(container_url):

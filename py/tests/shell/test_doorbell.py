@@ -106,14 +106,20 @@ def test_stopping_the_server_ends_its_streams(admin, start_process, open_stream)
     assert process.wait(10) == 0
 
 
-@pytest.mark.parametrize("limit", ["MAX_STREAMS", "MAX_STREAMS_PER_ENDPOINT"])
-def test_the_number_of_streams_is_limited(admin, agent, open_stream, monkeypatch, limit):
-    monkeypatch.setattr(doorbell, limit, 1)
-    first = open_stream(agent)
-    wait_for_streams(admin, 1)
-    assert open_stream(agent).response.status_code == 429
+def test_streams_are_limited_for_an_endpoint_a_person_and_the_server(admin, start_server, open_stream, monkeypatch):
+    monkeypatch.setattr(doorbell, "MAX_STREAMS", {"per_endpoint": 2, "per_person": 3, "per_server": 4})
+    url = start_server()
+    agent, colleague, other = (
+        admin.vend(url),
+        admin.vend(url, "second", person="owner-of-agent"),
+        admin.vend(url, "other"),
+    )
+    streams = [open_stream(caller) for caller in [agent] * 3 + [colleague] * 2 + [other] * 2]
+    assert [stream.response.status_code for stream in streams] == [200, 200, 429, 200, 429, 200, 503]
     assert agent.call("claim_next")["empty"]
-    first.close()
+    wait_for_streams(admin, 4)
+    for stream in streams:
+        stream.close()
     wait_for_streams(admin, 0)
     assert admin.create_todo() == open_stream(agent).next_id()
 

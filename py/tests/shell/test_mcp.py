@@ -77,7 +77,11 @@ def test_endpoints_that_share_connections_and_request_ids_get_their_own_answers(
 def test_bad_calls_get_named_errors(agent):
     for tool, arguments, mentioned in [
         ("claim", {}, "id"),
-        ("claim_next", {"colour": "red"}, "colour"),
+        ("claim_next", {"queue": "work"}, "queue"),
+        ("complete", {"id": "x", "lease_token": "x", "output": "Done"}, "output"),
+        ("claim_next", {"endpoint": "other"}, "endpoint"),
+        ("claim_next", {"wait_seconds": "1.5"}, "wait_seconds"),
+        ("claim_next", {"lease_ttl_seconds": False}, "lease_ttl_seconds"),
         ("claim_next", {"wait_seconds": "soon"}, "wait_seconds"),
         ("claim_next", {"wait_seconds": -(10**400)}, "wait_seconds"),
         ("create_todo", {"queue": "work", "title": "a\0b"}, "NUL"),
@@ -105,6 +109,39 @@ def test_empty_optional_arguments_count_as_left_out(admin, agent):
         answer = agent.call("claim_next", queues=empty, lease_ttl_seconds=empty, wait_seconds=empty)
         assert answer["todo"]["id"] == todo_id
         assert agent.create_webhook(signing_secret=empty).secret.startswith("whsec_")
+
+
+def test_arguments_that_a_client_has_rewritten_are_accepted(admin, base_url):
+    agent = admin.vend(base_url, tools=[*TOOLS, "release"])
+    for arguments in [
+        {"wait_seconds": "5", "lease_ttl_seconds": 0, "queues": "work"},
+        {"wait_seconds": 5.0, "lease_ttl_seconds": "0", "queues": '["work"]'},
+        {"wait_seconds": "null", "lease_ttl_seconds": "60.0", "queues": "[]"},
+    ]:
+        admin.create_todo()
+        todo = agent.call("claim_next", **arguments)["todo"]
+    response = agent.call("complete", **lease(todo), claim_next="True", toolCallId="call_1", _meta={})
+    assert response["next"] == {"empty": True}
+    assert agent.call("create_todo", queue="work", title=404, payload="5")["todo"]["title"] == "404"
+    todo = agent.call("claim_next")["todo"]
+    assert todo["payload"] == "5"
+    assert "error" not in agent.call("release", **lease(todo), available_at="2031-01-01T00:00:00Z", delay_seconds=0)
+
+
+@pytest.mark.parametrize("revision", REVISIONS[-2:])
+def test_no_text_keeps_a_claim_from_ending(admin, base_url, revision):
+    agent = replace(admin.vend(base_url, tools=[*TOOLS, "fail", "release", "ask"]), revision=revision)
+    text, stored = "a\0 \ud83d \ude00 😀 \\ud83d \x1b", "a\ufffd \ufffd \ufffd 😀 \\ud83d \x1b"
+    for tool, arguments in [
+        ("heartbeat", {"progress": text}),
+        ("release", {"reason": text}),
+        ("ask", {"question": text, "choices": [text, "No"]}),
+        ("fail", {"result": text}),
+        ("complete", {"result": {text: [text, float("nan"), float("inf")]}}),
+    ]:
+        todo = agent.call("claim", id=admin.create_todo())["todo"]
+        assert "error" not in agent.call(tool, **lease(todo), **arguments)
+    assert agent.call("get_todo", id=todo["id"])["todo"]["result"] == {stored: [stored, "NaN", "Infinity"]}
 
 
 def test_a_large_claim_is_bounded_and_begins_with_the_lease(admin, agent):

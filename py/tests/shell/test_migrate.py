@@ -6,11 +6,11 @@ import sys
 
 import psycopg
 import pytest
-from click import ClickException
 
 from shell.support import Admin, environment, wait_until
-from switchboard.cli import migrate as module
-from switchboard.cli.migrate import migrate
+from switchboard import migrations as module
+from switchboard.errors import ApiError
+from switchboard.migrations import migrate
 
 pytestmark = pytest.mark.slow
 
@@ -68,5 +68,5 @@ def test_a_broken_function_file_is_named_and_changes_nothing(admin, database_url
 def test_an_older_version_refuses_a_newer_database(database_url, next_version):
     migrate(database_url)
     (next_version / "migrations/9999.next.sql").unlink()
-    with pytest.raises(ClickException, match="newer version"):
+    with pytest.raises(ApiError, match="newer version"):
         migrate(database_url)

@@ -2,7 +2,6 @@
 
 import json
 import re
-import shutil
 import subprocess
 
 import psycopg
@@ -100,7 +99,7 @@ def test_the_sql_of_the_runbooks_runs(cron_database_url):
 
 
 @pytest.mark.stress
-@pytest.mark.skipif(not shutil.which("promtool"), reason="needs promtool from the Debian package prometheus")
+@pytest.mark.needs("promtool")
 def test_promtool_accepts_the_alerts_and_metrics(agent, base_url):
     subprocess.run(["promtool", "test", "rules", ROOT / "ops/prometheus/alerts.test.yml"], check=True)
     subprocess.run(["promtool", "check", "metrics"], input=get_metrics(base_url).content, check=True)

@@ -4,6 +4,7 @@ import json
 import subprocess
 import sys
 import uuid
+from unittest.mock import AsyncMock
 
 import pytest
 from jsonschema import Draft202012Validator, FormatChecker
@@ -85,8 +86,8 @@ LONG_RUN = ["--phases=coverage,fuzzing", "--max-examples=100"]
     ],
 )
 def test_schemathesis_finds_no_failure(operator, document, options, tmp_path, monkeypatch):
-    monkeypatch.setattr("switchboard.agents.waiting.MAX_WAIT_SECONDS", 0)
-    monkeypatch.setattr("switchboard.server.limits.BURST_SECONDS", 100_000)  # it also sends many wrong tokens
+    monkeypatch.setattr("switchboard.waiting.MAX_WAIT_SECONDS", 0)
+    monkeypatch.setattr("switchboard.http.rates.RateLimits.count_failure", AsyncMock())  # it sends many wrong tokens
     for operation in list_operations(document):
         use_real_values(operation, create_sample(operator, operation))
     common = [

@@ -1,7 +1,5 @@
 """The server and the commands behind PgBouncer in transaction mode. All clients of a login share one session."""
 
-import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -9,12 +7,13 @@ from pathlib import Path
 
 import psycopg
 import pytest
-from click import ClickException
 from psycopg.conninfo import make_conninfo
 
-from servers import PGBOUNCER
+from servers import AS_POSTGRES, give_to_postgres
 from shell.support import environment, lease, wait_until
-from switchboard.cli.migrate import migrate
+from switchboard.errors import ApiError
+from switchboard.migrations import migrate
+from tools import find
 
 pytestmark = pytest.mark.slow
 
@@ -35,16 +34,14 @@ ignore_startup_parameters = {ignored}
 def pooler_url(request, postgres, database_url, admin, login):
     admin.connection.execute(f"alter role {login} set default_transaction_isolation = serializable")
     admin.connection.execute(f"alter role {login} set statement_timeout = '1s'")
-    user = "postgres" if os.getuid() == 0 else None  # PgBouncer does not run as root
     with tempfile.TemporaryDirectory(dir="/tmp") as folder:
         text = CONFIGURATION.format(postgres=postgres.folder, folder=folder, ignored=getattr(request, "param", ""))
         Path(folder, "pgbouncer.ini").write_text(text)
         Path(folder, "users.txt").write_text(f'"postgres" ""\n"{login}" ""\n')
-        if user:
-            for path in folder, *Path(folder).iterdir():
-                shutil.chown(path, user)
+        for path in folder, *Path(folder).iterdir():
+            give_to_postgres(path)
         url = make_conninfo(database_url, host=folder, port=6432, user=login)
-        with subprocess.Popen([PGBOUNCER, "pgbouncer.ini"], cwd=folder, user=user) as process:
+        with subprocess.Popen([find("PgBouncer"), "pgbouncer.ini"], cwd=folder, **AS_POSTGRES) as process:
             try:
                 wait_until(lambda: psycopg.pq.PGconn.ping(url.encode()) == psycopg.pq.Ping.OK)
                 yield url
@@ -92,5 +89,5 @@ def test_commands_work(admin, pooler_url):
 
 @pytest.mark.parametrize("pooler_url", ["", "options"], ids=["options refused", "options ignored"], indirect=True)
 def test_migrate_asks_for_a_direct_connection(pooler_url):
-    with pytest.raises(ClickException, match="Connect directly"):
+    with pytest.raises(ApiError, match="Connect directly"):
         migrate(make_conninfo(pooler_url, user="postgres"))

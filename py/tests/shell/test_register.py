@@ -3,6 +3,7 @@
 import json
 import subprocess
 import sys
+from collections import Counter
 from dataclasses import replace
 
 import psycopg
@@ -12,10 +13,19 @@ from jsonschema import Draft202012Validator
 from shell.rest import Operator, create_sample
 from shell.support import TOOLS
 from shell.test_openapi import VALUES
-from switchboard.cli.migrate import schema_checksum
+from switchboard.board.audit import SENTENCES
 from switchboard.errors import ApiError
+from switchboard.migrations import schema_checksum
 from switchboard.register import ARGUMENTS, OBJECTS, OPERATIONS
 from switchboard.register.validation import check_arguments
+
+
+def has_limits(schema):
+    if schema.get("type") == "array":
+        return list(schema).index("maxItems") < list(schema).index("items") and has_limits(schema["items"])
+    if schema.get("type") == "string":
+        return "maxLength" in schema or "enum" in schema
+    return all(map(has_limits, schema.get("properties", {}).values()))
 
 
 def test_the_files_are_consistent():
@@ -24,8 +34,7 @@ def test_the_files_are_consistent():
     for name, schema in ARGUMENTS.items():
         assert schema["description"], name
         Draft202012Validator(schema).validate(schema["examples"][0])
-        if schema.get("type") == "array":
-            assert list(schema).index("maxItems") < list(schema).index("items"), name
+        assert has_limits(schema), name
     for operation in OPERATIONS.values():
         assert all(part.split("}")[0] in operation.required for part in operation.route.split("{")[1:]), operation.name
         assert operation.access == "administrator" or (operation.route and operation.response), operation.name
@@ -131,35 +140,75 @@ def refused_in_the_shell(operation, arguments):
     return False
 
 
-def sqlstate_of(operator, operation, arguments):
+def run_and_undo(operator, operation, arguments):
+    """Return the error of an operation, and the operations that it wrote to the audit log."""
     person = None if operation.access == "administrator" else operator.name
-    query = "select switchboard.run(%s, %s, 'a secret', %s)"
+    column, query = operator.admin.column, "select operation from switchboard_private.audit_log"
     try:
         with operator.admin.connection.transaction(force_rollback=True):
-            operator.admin.column(query, operation.name, json.dumps(arguments), person)
+            before = Counter(column(query))
+            column("select switchboard.run(%s, %s, 'a secret', %s)", operation.name, json.dumps(arguments), person)
+            return None, list((Counter(column(query)) - before).elements())
     except psycopg.Error as error:
-        return error.sqlstate
-    return None
+        return error, []
+
+
+def valid_arguments(operator, operation, login):
+    path = operation.route.partition(" ")[2] or "/todos"
+    sample = {name: operation.example[name] for name in operation.required} | VALUES
+    sample |= create_sample(operator, {"operationId": operation.name, "path": path})
+    sample |= {"to_queue": "work", "all_matching": True, "login": login}
+    if operation.name == "retry_failed":
+        operator.run("claim", id=sample["id"])
+        operator.run("fail", id=sample["id"], retry=False)
+    if operation.name == "add_webhook_route":
+        operator.run("remove_webhook_route", id=sample["id"], target=sample["target"])
+    if operation.name == "unbind_login":
+        operator.admin.column("select switchboard.bind_login(%s, %s)", sample["endpoint"], login)
+    if operation.name == "remove_identity":
+        identity = json.dumps({"human": operator.name, "issuer": "a", "account": "b"})
+        [sample["id"]] = operator.admin.column("select switchboard.run('add_identity', %s)->'identity'->'id'", identity)
+    return {name: sample[name] for name in operation.input_schema["properties"] if name in sample}
+
+
+def check_limits(operator, operation, valid):
+    for name, schema in operation.input_schema["properties"].items():
+        for value in values_at_the_limits(schema):
+            arguments = valid | {name: value}
+            error, _ = run_and_undo(operator, operation, arguments)
+            if refused_in_the_shell(operation, arguments):
+                # Other checks would also refuse a long name or id, but only after they have worked on it.
+                agrees = error and error.sqlstate == "SB400" and ("maxLength" not in schema or is_too_long(error))
+            elif "x" * 50 in str(value):  # a padded text is rarely valid
+                agrees = not error or (error.sqlstate.startswith("SB") and not is_too_long(error))
+            else:
+                agrees = not error or error.sqlstate == "SB409"
+            assert agrees, f"{operation.name} {name} {str(value)[:50]}: {error}"
+
+
+def is_too_long(error):
+    return "characters long" in error.diag.message_primary
+
+
+# The loop of a worker. Without a lease token, the last five are logged.
+NOT_LOGGED = {"claim_next", "heartbeat", "complete", "fail", "release", "ask"}
 
 
 @pytest.mark.slow
-def test_the_register_and_sql_have_the_same_limits(admin, start_server):
-    operator, differences = Operator(admin, start_server()), []
+def test_sql_has_the_limits_of_the_register_and_logs_every_change(admin, start_server, create_login):
+    operator, login = Operator(admin, start_server()), create_login("switchboard_worker")
     for operation in OPERATIONS.values():
-        properties = operation.input_schema["properties"]
-        cases = [{name: value} for name in properties for value in values_at_the_limits(properties[name])]
-        if not cases:
-            continue
-        path = operation.route.partition(" ")[2] or "/todos"
-        sample = {name: operation.example[name] for name in operation.required} | VALUES
-        sample |= create_sample(operator, {"operationId": operation.name, "path": path})
-        sample |= {"to_queue": "work", "all_matching": True}
-        valid = {name: sample[name] for name in properties if name in sample}
-        assert sqlstate_of(operator, operation, valid) is None, operation.name
-        for case in cases:
-            expected = ["SB400"] if refused_in_the_shell(operation, valid | case) else [None, "SB409"]
-            if "queues" in case:
-                expected.append("SB403")  # no endpoint has so many queues
-            if sqlstate_of(operator, operation, valid | case) not in expected:
-                differences.append(f"{operation.name} {case}"[:100])
-    assert not differences, "\n".join(differences)
+        valid = valid_arguments(operator, operation, login)
+        error, logged = run_and_undo(operator, operation, valid)
+        assert error is None, operation.name
+        if operation.http_method == "GET" or operation.name.startswith("list_"):
+            assert logged == [], operation.name
+        elif operation.name in NOT_LOGGED:
+            assert logged == [], operation.name
+            if valid.get("lease_token"):
+                assert run_and_undo(operator, operation, valid | {"lease_token": None})[1] == [operation.name]
+        else:
+            name = valid["action"] if operation.name == "change_todos" else operation.name
+            assert logged == [name], operation.name
+        assert all(name in SENTENCES for name in logged), operation.name
+        check_limits(operator, operation, valid)

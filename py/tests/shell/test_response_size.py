@@ -1,13 +1,16 @@
-"""Responses to agents stay under 32 KiB, say what was cut, and can be read in pieces."""
+"""Every response is bounded or paged. Those to agents stay under 32 KiB, and say what was cut."""
 
 import json
 from dataclasses import replace
 
+import psycopg
 import pytest
 from psycopg.types.json import Jsonb
 
-from shell.support import lease
+from cluster.test_routing import SAMPLE, SMALL_PAGES
+from shell.support import Admin, lease
 from shell.test_tasks import TASKS, open_task, poll
+from switchboard.register import OBJECTS, OPERATIONS
 
 LARGE = 'é"\\😀\x01' * 5000
 LONG = "\x01" * 2000  # a control character takes six bytes in JSON
@@ -137,3 +140,89 @@ def test_long_lists_of_webhooks_and_hooks_omit_fields(admin, agent):
     for tool in "list_webhooks", "list_notify_hooks":
         assert "omitted_fields" in call(agent, tool)
         assert "omitted_fields" not in run(admin, tool)
+
+
+# The lists that have no pages, and what limits each.
+BOUNDED = {
+    "deferred": "32 queues",
+    "routes": "31 routes",
+    "windows": "the last 30",
+    "get_admission_policy.audit": "the last 20; list_audit has the others",
+    "credentials": "100 old ones",
+    "jobs": "8 jobs",
+    "intervals": "60 intervals",
+    "stalled_queues": "first_items",
+    "self_feeding_queues": "first_items",
+    "throughput": "first_items",
+    "problems": "100 kB of each kind",
+    "after": "the first 50",
+    "blocked_by": "the first 20",
+    "conversation": "8,000 bytes",
+    "choices": "10 choices",
+    "errors": "the first 3",
+    "reasons": "the reasons for refusing a delivery",
+    "by_interval": "60 intervals",
+    "credential_ids": "a chain of 20 tokens",
+    "assignees": "the logins that an administrator has bound",
+    "Endpoint.queues": "32 queues",
+    "NotifyHook.queues": "32 queues",
+    **dict.fromkeys(["operations", "types", "webhook_source_types"], "the possible values"),
+    **dict.fromkeys(["ignore_actors", "ignore_events", "ignore_fields"], "20 rules"),
+}
+PAGED = [name for name, entry in OPERATIONS.items() if "before" in entry.optional and name != "change_todos"]
+
+
+def test_every_list_in_the_register_has_pages_or_a_limit():
+    schemas = OBJECTS | {name: entry.response for name, entry in OPERATIONS.items() if name not in PAGED}
+    for owner, schema in schemas.items():
+        assert schema or not owner.startswith("list_"), owner  # an administrator's operation has no schema
+        for name, field in schema.get("properties", {}).items():
+            assert "items" not in field or BOUNDED.keys() & {name, f"{owner}.{name}"}, f"{owner}.{name}"
+
+
+def test_pages_end_at_their_size_and_have_every_row_once(helpers_database_url):
+    with psycopg.connect(helpers_database_url, autocommit=True) as connection:
+        admin = Admin(connection)
+        connection.execute(SAMPLE)
+        hook = run(admin, "list_notify_hooks", endpoint="other")["hooks"][0]["id"]
+        run(admin, "test_notify_hook", id=hook)
+        run(admin, "create_todo", endpoint="other", queue="reviews", title="Calls the hook")
+        for queue in "inbox", "reviews":
+            run(admin, "set_admission_policy", endpoint="agent", queue=queue, policy={"max_in_flight": 9})
+        calls = {name: {"id": hook} if name == "list_hook_calls" else {} for name in PAGED if name != "todo_history"}
+        whole = {name: run(admin, name, **arguments) for name, arguments in calls.items()}
+        connection.execute(SMALL_PAGES)
+        for name, arguments in calls.items():
+            pages = [run(admin, name, **arguments)]
+            while before := pages[-1].get("next_before"):
+                pages.append(run(admin, name, **arguments, before=before))
+            [key] = whole[name].keys() - {"total"}
+            assert len(pages) > 1, name
+            assert [page[key] for page in pages] == [[item] for item in whole[name][key]], name
+
+
+def test_a_history_of_large_attempts_is_read_in_pages(admin, agent):
+    todo_id, result = admin.create_todo(), "x" * 200_000
+    for _ in range(5):
+        run(admin, "claim", id=todo_id)
+        run(admin, "fail", id=todo_id, result=result)
+        run(admin, "retry", id=todo_id)
+    pages = [run(admin, "todo_history", id=todo_id)]
+    while before := pages[-1].get("next_before"):
+        pages.append(run(admin, "todo_history", id=todo_id, before=before))
+    assert [[attempt["number"] for attempt in page["attempts"]] for page in pages] == [[4, 5], [2, 3], [1]]
+    assert pages[-1]["attempts"][0]["result"] == result
+
+
+def test_reports_say_that_they_have_left_something_out(admin, agent):
+    for _ in range(15):
+        todo_id = admin.create_todo(LONG[:500])
+        run(admin, "claim", id=todo_id)
+        run(admin, "ask", id=todo_id, question="x" * 2000, choices=[LONG[:100]] * 10)
+    problems = run(admin, "list_problems", queue="work")
+    assert len(problems["problems"]) < problems["total"] == 15
+    admin.connection.execute("""
+        insert into switchboard_private.queue_statistics (endpoint_id, minute, queue)
+        select id, now(), n from switchboard_private.endpoints, generate_series(1, 1001) n""")
+    statistics = run(admin, "get_statistics")
+    assert (len(statistics["throughput"]), statistics["truncated"]) == (1000, True)

@@ -102,7 +102,7 @@ def test_a_budget_is_set_replaced_and_removed_as_in_spec_0030(admin, operator):
 
 
 def test_a_waiting_claim_returns_as_soon_as_a_todo_is_ready(admin, operator, threads, monkeypatch):
-    monkeypatch.setattr("switchboard.agents.waiting.POLL_SECONDS", 60)
+    monkeypatch.setattr("switchboard.waiting.POLL_SECONDS", 60)
     admin.create_todo()
     operator.run("pause_queue", endpoint="agent", queue="work")
     claim = threads.submit(operator.send, "POST", "/todos/claim", {"endpoint": "agent", "wait_seconds": 50})
@@ -116,7 +116,7 @@ def test_a_waiting_claim_returns_as_soon_as_a_todo_is_ready(admin, operator, thr
 def test_requests_are_limited_by_person_and_failures_by_address(admin, start_server):
     url = start_server(rate_limit=1)
     busy, other = Operator(admin, url), Operator(admin, url, "bob")
-    assert any(busy.send("GET", "/todos").headers.get("retry-after") == "1" for _ in range(20))
+    assert any("retry-after" in busy.send("GET", "/todos").headers for _ in range(20))
     assert any(http.get(f"{url}/api/v1/todos").status_code == 429 for _ in range(250))
     assert other.send("GET", "/todos").status_code == 200
 
@@ -127,6 +127,7 @@ def test_the_document_needs_no_database(empty_database_url, start_server):
 
 
 @pytest.mark.slow
+@pytest.mark.needs("curl")
 def test_the_curl_examples_in_the_docs_work(admin, operator):
     operator.run("update_endpoint", endpoint="agent", queues=["github"])
     [examples] = re.findall(r"```sh\n(API=.*?)```", (ROOT / "docs/rest.md").read_text(), re.DOTALL)

@@ -1,15 +1,19 @@
-"""Limits, outages, maintenance and logs."""
+"""Outages, maintenance and logs."""
 
 import json
 import re
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 from psycopg.conninfo import make_conninfo
 
 from shell.support import KEY, http, lease, wait_until
+from switchboard.app import maintenance, tasks
 from switchboard.config import Settings
+from switchboard.listener import Listener
+from switchboard.webhooks.outgoing import HookSender
 
 
 def test_foreign_hosts_and_origins_are_refused(admin, start_server):
@@ -36,31 +40,9 @@ def test_a_server_without_its_role_prints_the_grant(admin, database_url, create_
     assert admin.vend(url).call("claim_next")["empty"]
 
 
-def test_each_endpoint_and_webhook_has_its_own_rate_limit(admin, start_server):
-    url = start_server(rate_limit=1)
-    agent, other = admin.vend(url), admin.vend(url, "other")
-    sender = agent.create_webhook()
-    for send in lambda: agent.send("tools/list"), sender.deliver, lambda: other.send("tools/list"):
-        responses = [send() for _ in range(15)]
-        assert responses[0].is_success
-        assert {(r.status_code, r.headers["retry-after"]) for r in responses if r.is_error} == {(429, "1")}
-    wait_until(lambda: agent.send("tools/list").is_success)
-
-
-def test_failures_are_limited_without_locking_out_valid_callers(admin, start_server):
-    agent = admin.vend(start_server(rate_limit=1))
-    sender = agent.create_webhook()
-    forger, stranger = replace(sender, secret="wrong"), replace(agent, credential="wrong")
-    addresses = ({"X-Forwarded-For": f"10.0.0.{number}"} for number in range(250))
-    assert any(forger.deliver(headers=address).status_code == 429 for address in addresses)
-    assert sender.deliver().status_code == 202
-    assert any(stranger.send("tools/list").status_code == 429 for _ in range(100))
-    assert agent.send("tools/list").status_code == 200
-
-
 @pytest.mark.slow
 def test_an_exhausted_pool_answers_503_and_recovers(admin, start_server, threads):
-    agent = admin.vend(start_server(pool_size=2))
+    agent = admin.vend(start_server(pool_size=4))
     with admin.connection.transaction():
         admin.connection.execute("lock table switchboard_private.endpoints")
         calls = [threads.submit(agent.send, "tools/list") for _ in range(50)]
@@ -151,7 +133,7 @@ def test_secrets_and_database_messages_reach_neither_logs_nor_callers(
     process.wait()
     log = (tmp_path / "server.log").read_text()
     assert f"{sender.webhook_id}: invalid_signature" in log
-    assert "TypeError" in log
+    assert "AttributeError" in log
     if log_format == "json":
         assert {"info", "error"} <= {json.loads(line)["level"] for line in log.splitlines()}
     secrets = [agent.credential, sender.secret, sender.url.rpartition("/")[2], todo["lease_token"], KEY]
@@ -171,15 +153,27 @@ def test_every_setting_is_documented():
     assert set(re.findall(r"\| `SWITCHBOARD_(\w+)`", page)) == {name.upper() for name in Settings.model_fields}
 
 
-def test_blocked_calls_of_one_endpoint_leave_connections_for_others(admin, start_server, threads):
-    url = start_server(pool_size=2)
-    blocked, other = admin.vend(url, tools=["create_todo"]), admin.vend(url, "other")
-    with admin.connection.transaction():
-        admin.column("select switchboard.create_todo('agent', 'work', 'Open', p_idempotency_key => 'key')")
-        arguments = {"queue": "work", "title": "Same key", "idempotency_key": "key"}
-        calls = [threads.submit(blocked.call, "create_todo", **arguments) for _ in range(4)]
-        wait_until(lambda: any(call.done() for call in calls))
-        assert other.call("claim_next")["empty"]
+@pytest.mark.parametrize(
+    ("task", "owner", "method"),
+    [
+        ("listener", Listener, "_pass_on_notifications"),
+        ("notify_hooks", HookSender, "_take_calls"),
+        ("maintenance", maintenance, "run_job"),
+    ],
+)
+def test_a_failed_background_task_is_reported_and_started_again(admin, start_server, monkeypatch, task, owner, method):
+    fail = AsyncMock(side_effect=RuntimeError)
+    monkeypatch.setattr(tasks, "RESTART_SECONDS", 0.05)
+    with monkeypatch.context() as broken:
+        broken.setattr(owner, method, fail)
+        url = start_server()
+        wait_until(lambda: http.get(f"{url}/healthz").status_code == 503)
+        assert http.get(f"{url}/healthz").json()["failing_tasks"] == [task]
+        assert admin.vend(url).call("claim_next")["empty"]
+        fail.reset_mock()
+        wait_until(lambda: fail.called)
+    monkeypatch.setattr(tasks, "UNHEALTHY_SECONDS", 0.2)
+    wait_until(lambda: http.get(f"{url}/healthz").status_code == 200)
 
 
 def test_a_secret_is_refused_for_a_webhook_that_checks_no_signature(agent):

@@ -13,7 +13,7 @@ from mcp.client import ClientExtension, ResultClaim
 from mcp.client.streamable_http import streamable_http_client
 
 from shell.support import lease, wait_until
-from switchboard.agents import waiting
+from switchboard import waiting
 from switchboard.agents.tasks import TaskParams
 
 TASKS = "io.modelcontextprotocol/tasks"

@@ -1,4 +1,4 @@
-"""`switchboard up` with the embedded PostgreSQL, and the demo."""
+"""`switchboard up` with its own PostgreSQL, and the demo."""
 
 import json
 import os
@@ -21,7 +21,6 @@ from servers import ROOT
 from shell.board.support import Visitor
 from shell.support import Admin, Agent, Sender, environment, lease, wait_until
 from shell.upgrades.support import documented_commands
-from switchboard.embedded.files import BIN, find_site_packages
 
 pytestmark = pytest.mark.slow
 
@@ -39,8 +38,8 @@ def data_dir(tmp_path):
 
 @pytest.fixture
 def up(data_dir):
-    def start(*options):
-        variables = environment(data_dir=data_dir, port=0, hook_allowed_networks="127.0.0.1")
+    def start(*options, **settings):
+        variables = environment(data_dir=data_dir, port=0, hook_allowed_networks="127.0.0.1", **settings)
         process = subprocess.Popen([*SWITCHBOARD, "up", *options], env=variables, stdout=subprocess.PIPE, text=True)
         cleanup.enter_context(process)
         cleanup.callback(process.terminate)
@@ -62,6 +61,7 @@ def paste(output, first_word, typed=""):
     return subprocess.check_output(command, shell=True, input=typed, text=True, env=os.environ | {"no_proxy": "*"})
 
 
+@pytest.mark.needs("curl")
 def test_what_is_printed_works_at_every_start(up, data_dir):
     credentials = set()
     for count, stop_signal in enumerate([signal.SIGINT, signal.SIGHUP], 1):
@@ -70,6 +70,7 @@ def test_what_is_printed_works_at_every_start(up, data_dir):
         server = json.loads(re.search(r'{"mcpServers.*', output)[0])["mcpServers"]["switchboard"]
         agent = Agent(server["url"], server["headers"]["Authorization"].removeprefix("Bearer "))
         credentials.add(agent.credential)
+        assert f"export SWITCHBOARD_DATA_DIR='{data_dir}'" in output
         assert json.loads(paste(output, "curl"))["verified"]
         agent.call("complete", **lease(agent.call("claim_next")["todo"]))
         assert paste(output, "PGPASSWORD", re.search("select .*;", output)[0]).count("done") == count
@@ -151,29 +152,30 @@ def test_killing_the_server_or_postgres_loses_nothing_acknowledged(up, data_dir,
 
 @pytest.mark.stress
 @pytest.mark.timeout(600)
-def test_data_of_another_major_version_is_refused_and_converted_as_documented(up, data_dir, tmp_path):
+def test_data_is_converted_to_another_major_version_as_documented(up, data_dir, tmp_path):
     def run_and_stop(script, process, details):
-        variables = {"DATABASE_URL": details["database_url"], "PATH": f"{find_site_packages() / BIN}:{os.defpath}"}
+        variables = {"DATABASE_URL": details["database_url"], "PATH": f"{details['programs']}:{os.defpath}"}
         subprocess.run(["sh", "-ec", script], cwd=tmp_path, env=variables, check=True)
         process.terminate()
         process.wait(30)
 
     (tmp_path / ".switchboard").symlink_to(data_dir)
-    back_up, move_aside, restore = documented_commands("The embedded PostgreSQL")
-    process = up("--json")
+    back_up, move_aside, restore = documented_commands("The PostgreSQL of `up`")
+    process = up("--json", postgres_version=15)
     before = json.loads(process.stdout.readline())
     Sender(before["webhook_url"], before["signing_secret"]).deliver().raise_for_status()
     run_and_stop(back_up, process, before)
 
-    (data_dir / "postgres/data/PG_VERSION").write_text("17\n")
-    assert re.search(r"from PostgreSQL 17.*upgrading\.md", fail_to_run("up", data_dir=data_dir, port=0))
+    message = fail_to_run("up", data_dir=data_dir, port=0, postgres_version=18)
+    assert re.search(r"from PostgreSQL 15.*upgrading\.md", message)
     subprocess.run(["sh", "-ec", move_aside], cwd=tmp_path, check=True)
-    process = up("--json")
+    process = up("--json", postgres_version=18)
     run_and_stop(restore, process, json.loads(process.stdout.readline()))
 
     after = json.loads(up("--json").stdout.readline())
     assert (after["credential"], after["signing_secret"]) == (before["credential"], before["signing_secret"])
     assert "todo" in Agent(after["mcp_url"], before["credential"]).call("claim_next")
+    assert (data_dir / "postgres/data/PG_VERSION").read_text() == "18\n"
 
 
 def test_a_port_in_use_is_reported(data_dir):

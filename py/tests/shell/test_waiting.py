@@ -5,8 +5,8 @@ import time
 
 import pytest
 
-from shell.support import REVISIONS, wait_until
-from switchboard.agents import waiting
+from shell.support import REVISIONS, start_request, wait_until
+from switchboard import waiting
 
 LISTENER = "state = 'idle' and query like 'listen %'"
 
@@ -26,6 +26,48 @@ def start_waiting(admin, agent, threads):
     answer = threads.submit(agent.call, "claim_next", wait_seconds=50)
     wait_for_first_claim(admin)
     return answer
+
+
+def start_waits(admin, agent, threads, arguments):
+    """Start one call for each item, each after the first claim of the one before."""
+    claims = admin.count_calls("op_claim_next")
+    wait_until(lambda: admin.sessions(LISTENER))
+    calls = []
+    for item in arguments:
+        calls.append(threads.submit(agent.call, "claim_next", wait_seconds=50, **item))
+        wait_until(lambda: claims() >= len(calls) and not admin.sessions("state = 'active' and query like '%.call(%'"))
+    return calls, claims
+
+
+def test_the_newest_wait_gets_the_todo_and_older_ones_do_not_claim(admin, agent, threads):
+    calls, claims = start_waits(admin, agent, threads, [{}] * 10)
+    before = claims()
+    for call in calls[-1], calls[-2]:
+        assert admin.create_todo() == call.result(10)["todo"]["id"]
+    assert claims() - before <= 4  # after each todo, the next call checks for another
+
+
+def test_one_notification_for_many_todos_reaches_as_many_waits(admin, agent, threads):
+    calls, _ = start_waits(admin, agent, threads, [{}] * 5)
+    with admin.connection.transaction():
+        created = {admin.create_todo() for _ in calls}
+    assert {call.result(10)["todo"]["id"] for call in calls} == created
+
+
+def test_a_newer_wait_for_another_queue_delays_no_todo(admin, base_url, threads):
+    agent = admin.vend(base_url, queues=["work", "other"])
+    (older, _), claims = start_waits(admin, agent, threads, [{"queues": ["work"]}, {"queues": ["other"]}])
+    before = claims()
+    assert admin.create_todo() == older.result(10)["todo"]["id"]
+    assert claims() == before + 1
+
+
+def test_waits_are_limited_and_other_calls_still_work(admin, start_server, threads, monkeypatch):
+    monkeypatch.setitem(waiting.MAX_WAITS, "per_person", 1)
+    agent = admin.vend(start_server())
+    start_waiting(admin, agent, threads)
+    assert agent.call("claim_next", wait_seconds=50)["error"]["code"] == "rate_limited"
+    assert agent.call("claim_next")["empty"]
 
 
 def test_a_new_todo_ends_the_wait_and_waiting_holds_no_connection(admin, start_server, threads):
@@ -66,10 +108,10 @@ def test_a_todo_created_while_the_listener_is_disconnected_is_found(admin, agent
     assert answer.result(10)["todo"]["id"] == todo_id
 
 
-def test_revoking_the_endpoint_ends_the_wait(admin, agent, threads):
-    answer = start_waiting(admin, agent, threads)
+def test_revoking_the_endpoint_ends_its_waits(admin, agent, threads):
+    calls, _ = start_waits(admin, agent, threads, [{}] * 3)
     admin.column("select switchboard.revoke_endpoint('agent')")
-    assert answer.result(10)["error"]["code"] == "unauthenticated"
+    assert {call.result(10)["error"]["code"] for call in calls} == {"unauthenticated"}
 
 
 def test_cancelling_the_request_ends_the_wait(admin, agent, threads):
@@ -84,9 +126,7 @@ def test_nothing_is_claimed_for_a_client_that_has_left(admin, agent, revision):
     agent.revision = revision
     wait_until(lambda: admin.sessions(LISTENER))
     request = agent.request("tools/call", {"name": "claim_next", "arguments": {"wait_seconds": 50}})
-    head = [b"POST /mcp/agent HTTP/1.1", *(b"%b: %b" % header for header in request.headers.raw)]
-    with socket.create_connection((request.url.host, request.url.port)) as connection:
-        connection.sendall(b"\r\n".join([*head, b"", request.content]))
+    with start_request(agent.url, dict(request.headers), request.content) as connection:
         wait_for_first_claim(admin)
         connection.shutdown(socket.SHUT_WR)
         assert connection.recv(1) == b""

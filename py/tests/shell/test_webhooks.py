@@ -2,25 +2,17 @@
 
 import base64
 import json
-import socket
 from contextlib import ExitStack
 from dataclasses import replace
 from datetime import UTC, datetime
-from urllib.parse import urlencode, urlsplit
+from urllib.parse import urlencode
 
 import pytest
 
-from shell.support import KEY, SIGNING_SENDERS, http, lease
+from shell.support import KEY, SIGNING_SENDERS, http, lease, start_request
 
 MIB = 1024 * 1024
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
-
-
-def start_upload(url, header):
-    address = urlsplit(url)
-    connection = socket.create_connection((address.hostname, address.port), timeout=10)
-    connection.sendall(f"POST {address.path} HTTP/1.1\r\nHost: localhost\r\n{header}\r\n\r\n".encode())
-    return connection
 
 
 def test_every_sender_creates_one_todo_per_delivery_id(admin, agent, base_url):
@@ -100,6 +92,7 @@ def test_the_signature_covers_the_bytes_as_sent(agent):
     for body, headers, payload in [
         ('\ufeff{"a":\r\n"<>&é\\u00e9", "b": 1.0}\n'.encode(), {}, {"a": "<>&éé", "b": 1.0}),
         (urlencode({"payload": '{"a": "é &+"}'}).encode(), FORM, {"a": "é &+"}),
+        (b'payload={"a":\r\n"=41_%3d41%2541+"}', FORM, {"a": "=41_=41%41 "}),
         (b'{"a": "&payload=1&"}', FORM, {"a": "&payload=1&"}),
         (b'{"a": 1e500}', {}, {"a": "1" + "0" * 500}),
     ]:
@@ -120,9 +113,9 @@ def test_a_verified_body_is_never_refused_for_its_content(admin, agent):
 
 def test_a_large_body_is_refused_before_it_ends(agent):
     url = agent.create_webhook().url
-    with start_upload(url, f"Content-Length: {5 * MIB + 1}") as upload:
+    with start_request(url, {"Content-Length": 5 * MIB + 1}) as upload:
         assert upload.recv(12) == b"HTTP/1.1 413"
-    with start_upload(url, "Transfer-Encoding: chunked") as upload:
+    with start_request(url, {"Transfer-Encoding": "chunked"}) as upload:
         upload.sendall(b"%x\r\n%b" % (6 * MIB, b"x" * (5 * MIB + 1)))
         assert upload.recv(12) == b"HTTP/1.1 413"
 
@@ -138,7 +131,7 @@ def test_slow_uploads_do_not_block_deliveries(agent, base_url):
     refusals = {f"{base_url}/webhooks/w/unknown": 404, f"{base_url}/webhooks/w/%00": 404, agent.url: 401}
     with ExitStack() as uploads:
         for url in [*refusals, sender.url] * 15:
-            upload = uploads.enter_context(start_upload(url, "Content-Length: 1000"))
+            upload = uploads.enter_context(start_request(url, {"Content-Length": 1000}))
             if url in refusals:
                 assert upload.recv(12) == b"HTTP/1.1 %d" % refusals[url]
         assert sender.deliver().status_code == 202

@@ -56,6 +56,7 @@ async def drain(server):
 
 @pytest.mark.stress
 @pytest.mark.timeout(900)
+@pytest.mark.needs("curl")
 def test_an_agent_drains_a_todo_with_only_the_wheel_and_what_it_prints(welcome):
     paste(welcome, "curl")
     asyncio.run(drain(json.loads(re.search(r'{"mcpServers.*', welcome)[0])["mcpServers"]["switchboard"]))

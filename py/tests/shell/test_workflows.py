@@ -3,6 +3,7 @@
 import json
 from datetime import timedelta
 from functools import partial
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -13,6 +14,12 @@ from shell.support import Agent, lease
 @pytest.fixture
 def database_url(helpers_database_url):
     return helpers_database_url
+
+
+@pytest.fixture(autouse=True)
+def no_maintenance(monkeypatch):
+    """When a test moves the clock, a job could lock the todo that has become due, and a claim would skip it."""
+    monkeypatch.setattr("switchboard.app.server.run_maintenance", AsyncMock())
 
 
 @pytest.fixture
@@ -105,3 +112,17 @@ def test_instructions_tools_and_claims_take_little_of_a_models_context(admin, op
     assert len(agent.send("server/discover").json()["result"]["instructions"]) < 900
     assert len(agent.send("tools/list").text) < 5500
     assert len(agent.result("claim_next")["content"][0]["text"]) - len(body) < 900
+
+
+@pytest.mark.parametrize(("tool", "advice"), [("claim", "claim it by its id"), ("claim_next", "call claim_next")])
+def test_work_that_outlasted_its_lease_is_not_done_again(admin, operator, agent, tool, advice):
+    operator.run("update_endpoint", endpoint="agent", operations=["claim_next", "complete", tool])
+    admin.create_todo()
+    todo = agent.call("claim_next")["todo"]
+    admin.create_todo("A newer todo")
+    admin.column("select advance_clock('6 minutes'), reap_expired()")
+    error = agent.call("complete", **lease(todo))["error"]
+    assert (error["code"], error["reclaimable"]) == ("conflict", True)
+    assert advice in error["message"]
+    again = agent.call(tool, **{"id": todo["id"]} if tool == "claim" else {})["todo"]
+    assert agent.call("complete", id=todo["id"], lease_token=again["lease_token"])["todo"]["state"] == "done"

@@ -8,10 +8,9 @@ from contextlib import suppress
 
 import psycopg
 
-from servers import DEBIAN
+from servers import AS_POSTGRES, find_programs, give_to_postgres, main_version
 from shell.support import wait_until
 
-AS_POSTGRES = {"user": "postgres", "group": "postgres", "extra_groups": []} if os.getuid() == 0 else {}
 SETTINGS = """
 listen_addresses = ''
 timezone = UTC
@@ -54,20 +53,20 @@ class Process:
 
 
 class Postgres(Process):
-    """PostgreSQL 15 with pg_cron and durable commits. It listens only on a socket in its folder."""
+    """PostgreSQL with pg_cron and durable commits. It listens only on a socket in its folder."""
 
     def __init__(self, folder, log):
-        command = [DEBIAN / "bin/postgres", "-D", "data", "-k", folder]
+        self.programs = find_programs(main_version())
+        command = [self.programs / "postgres", "-D", "data", "-k", folder]
         super().__init__(command, log, cwd=folder, env={}, **AS_POSTGRES)
         self.folder, self.data = folder, folder / "data"
         self.socket = f"{folder}/.s.PGSQL.5432"
         self.url = f"host={folder} dbname=postgres user=postgres"
         folder.chmod(0o700)
-        if AS_POSTGRES:
-            shutil.chown(folder, "postgres")
+        give_to_postgres(folder)
 
     def run(self, program, *arguments):
-        command = [DEBIAN / "bin" / program, "--pgdata=data", *arguments]
+        command = [self.programs / program, "--pgdata=data", *arguments]
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=120, **self.options)
 
     def create(self):

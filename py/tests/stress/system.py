@@ -25,7 +25,7 @@ from stress.journal import Reader
 from stress.judge import Judge
 from stress.load import FINISH, MAX_IN_FLIGHT, PRODUCERS, QUEUES, Load
 from stress.processes import Postgres, Process
-from switchboard.cli.migrate import migrate
+from switchboard.migrations import migrate
 
 SERVERS = ["server-1", "server-2"]
 RECOVERY_SECONDS = 90

@@ -2,24 +2,22 @@
 
 import time
 from functools import partial
-from pathlib import Path
 
 import pytest
 
 from shell.support import wait_until
+from tools import find
 
-pytestmark = [pytest.mark.stress, pytest.mark.timeout(0)]
+pytestmark = [pytest.mark.stress, pytest.mark.timeout(0), pytest.mark.needs("libfaketime")]
 
 HOUR = 3600
 
 
 class Clock:
     def __init__(self, file):
-        library = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
-        assert library, "This test needs libfaketime. On Debian: apt-get install libfaketime"
         self.file, self.offset = file, 0
         self.environment = {
-            "LD_PRELOAD": str(library),
+            "LD_PRELOAD": find("libfaketime"),
             "FAKETIME_TIMESTAMP_FILE": str(file),
             "FAKETIME_NO_CACHE": "1",
             "FAKETIME_DONT_FAKE_MONOTONIC": "1",

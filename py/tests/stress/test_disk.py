@@ -10,14 +10,14 @@ import pytest
 
 from shell.support import wait_until
 
-pytestmark = [pytest.mark.stress, pytest.mark.timeout(0)]
+pytestmark = [pytest.mark.stress, pytest.mark.timeout(0), pytest.mark.needs("root")]
 
 
 def move_to_small_disk(system, name):
     disk, original = system.postgres.folder / "disk", system.postgres.data / name
     disk.mkdir()
     if subprocess.run(["mount", "--types=tmpfs", "--options=size=256m", "tmpfs", disk]).returncode != 0:
-        pytest.skip("Mounting a small disk requires root.")
+        pytest.skip("This system does not allow mounting a small disk.")
     system.cleanup.callback(subprocess.run, ["umount", "--lazy", disk], check=True)
     system.cleanup.callback(system.postgres.stop)
     subprocess.run(["mv", original, disk], check=True)

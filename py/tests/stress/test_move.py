@@ -18,7 +18,7 @@ from stress.clients import ENDPOINT
 from stress.journal import UNKNOWN, Call
 from stress.load import QUEUES
 
-pytestmark = [pytest.mark.stress, pytest.mark.timeout(0)]
+pytestmark = [pytest.mark.stress, pytest.mark.timeout(0), pytest.mark.needs("PL/Proxy")]
 
 PERSON = f"owner-of-{ENDPOINT}"
 BACKLOG = 100_000

@@ -6,11 +6,11 @@ import time
 import pytest
 from psycopg.conninfo import make_conninfo
 
-from servers import PGBOUNCER
+from servers import AS_POSTGRES
 from shell.support import wait_until
-from stress.processes import AS_POSTGRES
+from tools import find
 
-pytestmark = [pytest.mark.stress, pytest.mark.timeout(0)]
+pytestmark = [pytest.mark.stress, pytest.mark.timeout(0), pytest.mark.needs("PgBouncer")]
 
 CONFIGURATION = """
 [databases]
@@ -30,7 +30,7 @@ def test_pgbouncer(system):
     postgres, folder = system.postgres, system.postgres.folder
     (folder / "pgbouncer.ini").write_text(CONFIGURATION.format(folder=folder))
     (folder / "users.txt").write_text('"client" ""\n"server" ""\n')
-    pooler = system.add_process("pgbouncer", [PGBOUNCER, "pgbouncer.ini"], cwd=folder, **AS_POSTGRES)
+    pooler = system.add_process("pgbouncer", [find("PgBouncer"), "pgbouncer.ini"], cwd=folder, **AS_POSTGRES)
     system.url_for_clients = system.url_for_servers = make_conninfo(postgres.url, port=6432)
 
     def end_sessions():

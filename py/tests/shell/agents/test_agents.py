@@ -9,7 +9,8 @@ from shell.agents.settings import AGENTS
 from shell.examples import Example, install_packages
 from shell.support import lease
 
-pytestmark = [pytest.mark.stress, pytest.mark.timeout(600)]  # The first test downloads the agents.
+# The first test downloads the agents.
+pytestmark = [pytest.mark.stress, pytest.mark.timeout(600), pytest.mark.needs("Node.js")]
 
 
 @pytest.fixture

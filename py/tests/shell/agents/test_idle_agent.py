@@ -18,7 +18,8 @@ from shell.agents.settings import claude_code
 from shell.examples import Example, clean_environment, install_packages
 from shell.support import wait_until
 
-pytestmark = [pytest.mark.stress, pytest.mark.timeout(600)]  # The first test downloads the agents.
+# The first test downloads the agents.
+pytestmark = [pytest.mark.stress, pytest.mark.timeout(600), pytest.mark.needs("Node.js")]
 
 
 def wait_and_complete(conversation):

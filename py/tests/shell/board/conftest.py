@@ -1,11 +1,10 @@
 """The owner of the endpoint "agent", signed in over HTTP (visitor) or in Chromium (page)."""
 
-import shutil
-
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
 from shell.board.support import Visitor, link_path
+from tools import find
 
 expect.set_options(timeout=8000)  # less than the 10 seconds after which a page is refreshed in any case
 
@@ -17,9 +16,8 @@ def visitor(admin, agent, base_url):
 
 @pytest.fixture(scope="module")  # Playwright's event loop must end before other tests start theirs
 def browser():
-    assert shutil.which("chromium"), "The tests need Chromium. On Debian: apt-get install chromium"
     with sync_playwright() as playwright:
-        yield playwright.chromium.launch(executable_path=shutil.which("chromium"), args=["--no-proxy-server"])
+        yield playwright.chromium.launch(executable_path=find("Chromium"), args=["--no-proxy-server"])
 
 
 @pytest.fixture

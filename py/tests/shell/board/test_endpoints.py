@@ -40,9 +40,10 @@ def test_settings_and_every_permission_can_be_changed_and_are_audited(visitor, a
     run(admin, "update_endpoint", endpoint="agent", operations=["list_todos"])
     visitor.press(path, "Save settings", operations=["none", "retry"], max_claim_seconds="7200")
     assert agent.call("list_todos")["error"]["code"] == "forbidden"
+    [session] = run(admin, "list_sessions")["sessions"]
     assert rows(visitor.get("/audit"))[0].startswith(
-        f"Operator {OPERATOR} changed the endpoint. Permissions: added retry, removed list_todos "
-        "Longest claim in seconds: from 86400 to 7200 agent"
+        f"Operator {OPERATOR} (link, {session['id'][:8]}) changed the endpoint. "
+        "Permissions: added retry, removed list_todos Longest claim in seconds: from 86400 to 7200 agent"
     )
 
 
@@ -65,9 +66,22 @@ def test_a_credential_is_rotated_with_and_without_grace_and_revoked(visitor, age
     assert agent.send("tools/list").status_code == 401
 
 
-def test_an_operator_token_is_created_and_revoked(visitor, base_url):
+def test_an_operator_token_is_created_rotated_and_revoked(visitor, base_url):
     [token] = secrets(visitor.press("/sessions", "Create token", name="Deploy"))
     headers = {"Authorization": f"Bearer {token}"}
     assert http.get(f"{base_url}/api/v1/me", headers=headers).status_code == 200
-    visitor.confirm("/sessions", "Revoke token")
+    [token] = secrets(visitor.confirm("/sessions", "Rotate token"))
     assert http.get(f"{base_url}/api/v1/me", headers=headers).status_code == 401
+    headers = {"Authorization": f"Bearer {token}"}
+    http.post(f"{base_url}/api/v1/tokens", headers=headers, json={"name": "Second"}).raise_for_status()
+    page = visitor.get("/sessions")
+    assert f"Created by operator {OPERATOR} (token Deploy, " in rows(page)[-1]
+    [change] = rows(visitor.get(parse(page).select_one("#tokens a")["href"]))
+    assert "Name: Second" in change
+    assert "No operator tokens." in visitor.confirm("/sessions", "Revoke token").text
+    assert http.get(f"{base_url}/api/v1/me", headers=headers).status_code == 401
+
+
+def test_the_audit_log_shows_an_actor_that_a_script_has_named(visitor, admin):
+    admin.column("select switchboard.rotate_credential('agent', p_actor => 'deploy script')")
+    assert rows(visitor.get("/audit"))[0].startswith("deploy script rotated the credential.")

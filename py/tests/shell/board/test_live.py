@@ -48,7 +48,7 @@ def test_a_session_that_ends_before_its_first_event_gets_none(visitor, admin, ba
 
 
 def test_streams_share_reads_hold_no_connection_and_are_limited(admin, start_server, threads, monkeypatch):
-    monkeypatch.setattr(live, "MAX_STREAMS_PER_PERSON", 20)
+    monkeypatch.setitem(live.MAX_STREAMS, "per_person", 20)
     base_url = start_server(pool_size=2)
     agent = admin.vend(base_url)
     visitor = Visitor.from_link(base_url + link_path(admin))
@@ -60,7 +60,7 @@ def test_streams_share_reads_hold_no_connection_and_are_limited(admin, start_ser
 
     def has_room():
         with visitor.stream("GET", "/live/") as response:
-            return any(response.iter_lines())
+            return response.status_code != 429
 
     started = time.monotonic()
     with ExitStack() as streams:

@@ -12,7 +12,7 @@ from database.support import JOBS, Session
 from servers import AS_POSTGRES, Server
 from shell.support import Admin, environment
 from shell.upgrades.support import IdleTodos, documented_commands, dump_schema, under_load, work_in_sql
-from switchboard.cli.migrate import migrate
+from switchboard.migrations import migrate
 
 pytestmark = [pytest.mark.stress, pytest.mark.timeout(600)]
 

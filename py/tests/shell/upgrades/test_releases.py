@@ -16,8 +16,8 @@ from database.support import JOBS, Session
 from servers import ROOT
 from shell.support import environment, lease
 from shell.upgrades.support import IdleTodos, dump_schema, extract_commit, under_load, work_in_sql
-from switchboard.cli import migrate as module
-from switchboard.cli.migrate import migrate
+from switchboard import migrations as module
+from switchboard.migrations import migrate
 
 pytestmark = pytest.mark.slow
 

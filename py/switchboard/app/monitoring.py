@@ -12,10 +12,11 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 
-from switchboard.database import Database
+from switchboard.app.tasks import BackgroundTasks
+from switchboard.database import Database, Share
 from switchboard.errors import ApiError
-from switchboard.server.bearer import bearer_token
-from switchboard.server.limits import RateLimits
+from switchboard.http.bearer import bearer_token
+from switchboard.http.rates import RateLimits
 
 log = logging.getLogger(__name__)
 
@@ -66,7 +67,8 @@ class Scrape(Collector):
 
 
 class Monitoring:
-    def __init__(self, database: Database, limits: RateLimits, metrics_token: str) -> None:
+    def __init__(self, database: Database, tasks: BackgroundTasks, limits: RateLimits, metrics_token: str) -> None:
+        self._tasks = tasks
         self._database = database
         self._limits = limits
         self._token = metrics_token
@@ -74,6 +76,8 @@ class Monitoring:
         self.routes = [Route("/healthz", self.health), Route("/readyz", self.ready), Route("/metrics", self.metrics)]
 
     async def health(self, _: Request) -> Response:
+        if failing := self._tasks.failing():
+            return JSONResponse({"status": "unavailable", "failing_tasks": failing}, 503)
         return JSONResponse({"status": "ok"})
 
     async def ready(self, _: Request) -> Response:
@@ -82,8 +86,7 @@ class Monitoring:
                           then array(select name from switchboard.jobs where late order by name) end"""
         try:
             async with asyncio.timeout(TIMEOUT_SECONDS):
-                # Anybody can call this, so limit its share of the pool.
-                late_jobs = await self._database.value_within_share("readyz", query)
+                late_jobs = await self._database.value(query, share=Share("readyz"))  # anybody can call this
         except (ApiError, TimeoutError):
             late_jobs = None
         if late_jobs is None:
@@ -91,7 +94,7 @@ class Monitoring:
         return JSONResponse({"status": "ok", "late_jobs": late_jobs})
 
     async def metrics(self, request: Request) -> Response:
-        self._authenticate(request)
+        await self._authenticate(request)
         samples: list[Sample] = [("build_info", {"version": VERSION}, 1)]
         for collected in await asyncio.gather(*map(self._collect, COLLECTORS)):
             samples += collected
@@ -99,12 +102,12 @@ class Monitoring:
             samples.append(("metrics_collection_errors_total", {"collector": collector}, count))
         return Response(generate_latest(Scrape(samples)), media_type=CONTENT_TYPE_PLAIN_0_0_4)
 
-    def _authenticate(self, request: Request) -> None:
+    async def _authenticate(self, request: Request) -> None:
         if not self._token:
             raise ApiError("not_found", "Metrics are turned off. Set SWITCHBOARD_METRICS_TOKEN.")
         token = bearer_token(request.headers)
         if not hmac.compare_digest(token.encode("latin-1"), self._token.encode()):
-            self._limits.limit_failures(request)
+            await self._limits.count_failure(request)
             raise ApiError("unauthenticated", "Send SWITCHBOARD_METRICS_TOKEN as a bearer token.")
 
     async def _collect(self, collector: str) -> list[Sample]:

@@ -1,6 +1,5 @@
 """The routes, the background tasks, and the HTTP server that runs them."""
 
-import asyncio
 import logging
 import socket
 from collections.abc import AsyncIterator
@@ -15,17 +14,22 @@ from starlette.routing import Route
 
 from switchboard.agents.transport import McpTransport
 from switchboard.api.rest import RestApi
+from switchboard.app.maintenance import run_maintenance
+from switchboard.app.middleware import HostAndOriginCheck
+from switchboard.app.monitoring import Monitoring
+from switchboard.app.protocol import HttpProtocol
+from switchboard.app.tasks import BackgroundTasks
 from switchboard.board.routes import Board
 from switchboard.config import Settings
 from switchboard.crypto import Keyring
 from switchboard.database import Database
 from switchboard.errors import ApiError
+from switchboard.http.bodies import Bodies
+from switchboard.http.capacity import ReleaseCapacity
+from switchboard.http.rates import RateLimits
+from switchboard.listener import Listener
 from switchboard.operations import Operations
-from switchboard.server.limits import RateLimits
-from switchboard.server.listener import Listener
-from switchboard.server.maintenance import run_maintenance
-from switchboard.server.middleware import HostAndOriginCheck
-from switchboard.server.monitoring import Monitoring
+from switchboard.waiting import WaitingClaims
 from switchboard.webhooks.incoming import IncomingWebhooks
 from switchboard.webhooks.outgoing import HookSender
 
@@ -34,46 +38,40 @@ log = logging.getLogger(__name__)
 
 def create_app(settings: Settings, listener: Listener) -> Starlette:
     database = Database(settings.database_url, settings.pool_size, listen_url=settings.listen_url)
-    keyring = Keyring(settings.encryption_keys)
-    limits = RateLimits(settings.rate_limit)
-    operations = Operations(database, keyring, settings.base_url)
-    mcp = McpTransport(operations, listener, limits)
-    webhooks = IncomingWebhooks(database, keyring, limits, settings.webhook_max_mib * 1024 * 1024)
+    limits, bodies = RateLimits(database, settings.rate_limit), Bodies()
+    operations = Operations(database, Keyring(settings.encryption_keys), settings.base_url, bodies.count_response)
+    waiting = WaitingClaims(operations, listener)
+    mcp = McpTransport(operations, listener, waiting, limits, bodies)
+    webhooks = IncomingWebhooks(settings, database, limits, bodies)
+    tasks = BackgroundTasks(
+        {
+            "listener": lambda: listener.run(database),
+            "notify_hooks": lambda: HookSender(settings).run(listener),
+            "maintenance": lambda: run_maintenance(settings.database_url),
+        }
+    )
 
     @asynccontextmanager
     async def lifespan(_: Starlette) -> AsyncIterator[None]:
         # Nothing is read from the database here, so the server may start before PostgreSQL does.
-        async with database.pool, mcp.manager.run(), asyncio.TaskGroup() as tasks:
-            background = [
-                tasks.create_task(listener.run(database)),
-                tasks.create_task(HookSender(settings).run(listener)),
-                tasks.create_task(run_maintenance(settings.database_url)),
-            ]
+        async with database.pool, webhooks.database_for_large_bodies.pool, mcp.manager.run(), tasks.run():
             log.info("Serving %s", settings.base_url)
             yield
-            for task in background:
-                await stop_task(task)
 
     app = Starlette(
         routes=[
             Route("/mcp/{slug}", mcp, methods=["GET", "POST"]),
-            Route("/api/{path:any_path}", RestApi(operations, listener, limits)),
+            Route("/api/{path:any_path}", RestApi(operations, waiting, limits, bodies)),
             Route("/webhooks/w/{token}", webhooks.receive, methods=["POST"]),
-            *Monitoring(database, limits, settings.metrics_token).routes,
-            *Board(settings, operations, listener, limits).routes(),
+            *Monitoring(database, tasks, limits, settings.metrics_token).routes,
+            *Board(settings, operations, listener, limits, bodies).routes(),
         ],
-        middleware=[Middleware(HostAndOriginCheck, settings)],
+        middleware=[Middleware(HostAndOriginCheck, settings), Middleware(ReleaseCapacity)],
         exception_handlers={ApiError: report_error},
         lifespan=lifespan,
     )
     app.router.redirect_slashes = False  # it would lose the path of the public URL; the board has a route for this
     return app
-
-
-async def stop_task(task: asyncio.Task[None]) -> None:
-    """Cancel until the task ends. On Python 3.11, a cancellation is lost if it arrives with a pooled connection."""
-    while task.cancel():
-        await asyncio.wait([task], timeout=1)
 
 
 async def report_error(_: Request, error: Exception) -> JSONResponse:
@@ -87,6 +85,7 @@ class HttpServer(uvicorn.Server):
         config = uvicorn.Config(
             create_app(settings, self._listener),
             lifespan="on",
+            http=HttpProtocol,
             ws="none",
             log_config=None,
             access_log=False,  # the path of an incoming webhook is a secret

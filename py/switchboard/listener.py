@@ -2,8 +2,9 @@
 
 import asyncio
 import logging
-from collections.abc import Iterator
+from collections.abc import Hashable, Iterator
 from contextlib import aclosing, contextmanager, suppress
+from itertools import chain
 
 import psycopg
 
@@ -12,12 +13,18 @@ from switchboard.database import IS_PROXY, Database
 log = logging.getLogger(__name__)
 
 LISTEN = "listen todo_ready; listen switchboard_control; listen switchboard_internal"
+ALL = "*"  # in place of an id
 
 
 class Subscription:
-    def __init__(self, ids: tuple[str, ...]) -> None:
-        self.ids = ids
+    def __init__(self, queues: frozenset[str], group: list["Subscription"]) -> None:
+        self.queues = queues
+        self._group = group
         self._notified = asyncio.Event()
+
+    @property
+    def is_newest(self) -> bool:
+        return self._group[-1] is self
 
     def notify(self) -> None:
         self._notified.set()
@@ -35,26 +42,46 @@ class Listener:
         self.shutting_down = False  # requests that wait or stream must end when this is set
         self.backend_pids: dict[str, int] = {}  # by the address of the shard; "" for the database itself
         self._shards: dict[str, asyncio.Task[None]] = {}
-        self._tasks = asyncio.TaskGroup()
-        self._subscriptions: set[Subscription] = set()
+        self._groups: dict[str, dict[Hashable, list[Subscription]]] = {}  # by the id that they subscribe to
 
     @contextmanager
-    def subscribe(self, *ids: str) -> Iterator[Subscription]:
-        """Get the notifications for these endpoints or doorbell streams. Without ids, get all notifications."""
-        subscription = Subscription(ids)
-        self._subscriptions.add(subscription)
+    def subscribe(
+        self, *ids: str, queues: frozenset[str] = frozenset(), group: Hashable = None
+    ) -> Iterator[Subscription]:
+        """Get the notifications for these endpoints or doorbell streams, and for these queues or all.
+
+        Of the subscriptions in a group, only the newest is notified. When it ends, the next one is.
+        """
+        group = group or object()
+        members = self._groups.get(ids[0], {}).get(group, [])
+        subscription = Subscription(queues, members)
+        members.append(subscription)
+        for subscribed_id in ids:
+            self._groups.setdefault(subscribed_id, {})[group] = members
         try:
             yield subscription
         finally:
-            self._subscriptions.remove(subscription)
+            was_newest = subscription.is_newest
+            members.remove(subscription)
+            if not members:
+                self._remove_group(ids, group)
+            elif was_newest:
+                members[-1].notify()
 
     def announce_shutdown(self) -> None:
         self.shutting_down = True
-        self._notify(None)
+        self._notify_all()
 
     async def run(self, database: Database) -> None:
-        async with self._tasks:
+        self._shards.clear()
+        async with asyncio.TaskGroup() as self._tasks:
             await self._listen(database)
+
+    def _remove_group(self, ids: tuple[str, ...], group: Hashable) -> None:
+        for subscribed_id in ids:
+            del self._groups[subscribed_id][group]
+            if not self._groups[subscribed_id]:
+                del self._groups[subscribed_id]
 
     async def _listen(self, database: Database, shard_address: str = "") -> None:
         while True:
@@ -84,14 +111,17 @@ class Listener:
 
     async def _pass_on_notifications(self, connection: psycopg.AsyncConnection) -> None:
         """Return when the shards have changed."""
-        self._notify(None)  # covers what happened while nobody was listening
+        self._notify_all()  # covers what happened while nobody was listening
         async with aclosing(connection.notifies()) as notifications:
             async for notification in notifications:
                 if notification.payload == "shards":
                     return
-                self._notify(notification.payload.partition(":")[0])
+                notified_id, _, queue = notification.payload.partition(":")
+                for *_, newest in chain(self._groups.get(notified_id, {}).values(), self._groups.get(ALL, {}).values()):
+                    if not queue or not newest.queues or queue in newest.queues:
+                        newest.notify()
 
-    def _notify(self, notified_id: str | None) -> None:
-        for subscription in self._subscriptions:
-            if notified_id is None or not subscription.ids or notified_id in subscription.ids:
-                subscription.notify()
+    def _notify_all(self) -> None:
+        for groups in self._groups.values():
+            for *_, newest in groups.values():
+                newest.notify()

@@ -12,6 +12,8 @@ class RedactingFormatter(logging.Formatter):
         """Report an exception's type and call stack. Its message may quote a request."""
         _, error, stack = exc_info
         calls = [f"  {frame.f_globals.get('__name__')}:{line}" for frame, line in traceback.walk_tb(stack)]
+        if isinstance(error, BaseExceptionGroup):
+            calls += [self.formatException((None, cause, cause.__traceback__)) for cause in error.exceptions]
         return "\n".join([type(error).__name__, *calls])
 
 

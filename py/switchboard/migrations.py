@@ -6,15 +6,17 @@ import json
 import logging
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
 import psycopg
-from click import ClickException
 from psycopg import errors
 from psycopg.conninfo import conninfo_to_dict
+from psycopg.types.json import Jsonb
 from yoyo import get_backend, read_migrations
 
+from switchboard.errors import ApiError
 from switchboard.paths import ROOT
 from switchboard.register import table_rows
 
@@ -51,7 +53,7 @@ TAKE_LOCK = """
 def migrate(database_url: str) -> None:
     """Bring the database up to date. Safe to repeat, to interrupt, and to run from several places at once."""
     if not accepts_session_options(database_url):
-        raise ClickException("Cannot migrate through a connection pooler. Connect directly to PostgreSQL.")
+        raise ApiError("invalid_argument", "Cannot migrate through a pooler. Connect directly to PostgreSQL.")
     with psycopg.connect(database_url, autocommit=True, client_encoding="UTF8") as connection:
         retry(lambda: connection.execute((DB / "bootstrap.sql").read_bytes()), CATALOG_RACES + LOCK_ERRORS)
         retry(lambda: connection.execute(CREATE_LOCK_TABLE), CATALOG_RACES)
@@ -79,27 +81,50 @@ def with_options(database_url: str, options: str) -> dict[str, Any]:
 
 
 def apply_migrations(database_url: str) -> None:
-    """Apply and record new migrations, and replay the functions, all in one transaction.
+    """Apply and record new migrations, and load the functions and the register, all in one transaction.
 
-    yoyo's documented apply_migrations cannot do this. It commits each migration on a connection of its own, records it
-    afterwards, and runs post-apply.py only if there was a new migration. The methods used instead are not documented,
-    so pyproject.toml pins yoyo's version.
+    yoyo finds, orders and records the migrations. Its apply_migrations would commit each one separately, so they run
+    here. That needs `connection`, `break_lock` and `mark_one`, which yoyo does not document: its version is pinned.
     """
     migrations = read_migrations(glob.escape(str(DB / "migrations")))
-    with connect_as_owner(database_url) as backend:
+    parameters = with_options(database_url, f"{OWNER_OPTIONS} -c standard_conforming_strings=on")
+    with get_backend(f"postgresql+psycopg://?{urlencode(parameters)}") as backend:
         backend.break_lock()  # only a killed run can have left it
-        if set(backend.get_applied_migration_hashes()) - {migration.hash for migration in migrations}:
-            raise ClickException("The database was migrated by a newer version of Switchboard. Use that version.")
-        with backend.transaction():
-            if installed_checksum(backend.connection) not in (None, schema_checksum()):
-                backend.connection.execute((DB / "pause_calls.sql").read_bytes())
-            for migration in backend.to_apply(migrations):
-                migration.process_steps(backend, "apply")
-                backend.execute("reset search_path")
+        pending, connection = backend.to_apply(migrations), backend.connection
+        applied = {name for (name,) in connection.execute("select migration_id from _yoyo_migration")}
+        if applied - {migration.id for migration in migrations}:
+            raise ApiError("conflict", "The database was migrated by a newer version of Switchboard. Use that version.")
+        with connection.transaction():
+            if installed_checksum(connection) not in (None, schema_checksum()):
+                run_file(connection, DB / "pause_calls.sql")
+            for migration in pending:
+                run_file(connection, Path(migration.path))
+                connection.execute("reset search_path")
                 backend.mark_one(migration, log=False)
-            for hook in migrations.post_apply:
-                hook.process_steps(backend, "apply")
-            backend.execute(f"comment on schema switchboard_migrations is '{schema_checksum()}'")
+            load_functions(connection)
+            load_register(connection)
+            connection.execute(f"comment on schema switchboard_migrations is '{schema_checksum()}'")
+
+
+def load_functions(connection: psycopg.Connection) -> None:
+    connection.execute("set local check_function_bodies = off")  # a body may call a function of a later file
+    connection.execute("set local search_path = switchboard_private, pg_temp")
+    for path in [*sorted(DB.glob("functions/*/*.sql")), DB / "functions/views.sql", DB / "functions/grants.sql"]:
+        run_file(connection, path)
+
+
+def load_register(connection: psycopg.Connection) -> None:
+    table, rows = "switchboard_private.operations", Jsonb(table_rows())
+    connection.execute(f"delete from {table}")
+    connection.execute(f"insert into {table} select * from jsonb_populate_recordset(null::{table}, %s)", [rows])
+
+
+def run_file(connection: psycopg.Connection, path: Path) -> None:
+    try:
+        connection.execute(path.read_bytes())
+    except psycopg.Error as error:
+        error.add_note(f"in db/{path.relative_to(DB)}")
+        raise
 
 
 def schema_checksum() -> str:
@@ -112,11 +137,6 @@ def schema_checksum() -> str:
 def installed_checksum(connection: psycopg.Connection) -> str | None:
     [(checksum,)] = connection.execute("select obj_description(to_regnamespace('switchboard_migrations'))")
     return str(checksum) if checksum else None
-
-
-def connect_as_owner(database_url: str) -> Any:
-    parameters = with_options(database_url, f"{OWNER_OPTIONS} -c standard_conforming_strings=on")
-    return get_backend(f"postgresql+psycopg://?{urlencode(parameters)}")
 
 
 def retry(step: Callable[[], object], conflicts: tuple[type[psycopg.Error], ...]) -> None:

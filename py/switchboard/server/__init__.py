@@ -1,1 +1,0 @@
-"""The HTTP application and its background tasks."""
