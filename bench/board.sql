@@ -10,10 +10,10 @@ from generate_series(0, 19) n;
 select set_admission_policy(slug, 'tickets', '{"max_claims_per_window": 500, "window": {"period": "day"}}')
 from endpoints;
 
-insert into todos (endpoint_id, id, created_at, pending_since, queued_at, status, attempt, max_attempts, claims,
-                   counted_claims, releases, queue, assignee, claimed_at, due_at, finished_at, owner, lease_token,
-                   trust_mode, title, payload, result)
-select (array(select id from endpoints))[1 + n % 20], new_id(at), at, at, case status when 'pending' then at end,
+insert into todos (endpoint_id, id, created_at, pending_since, order_at, queued_at, status, attempt, max_attempts,
+                   claims, counted_claims, releases, queue, assignee, claimed_at, due_at, finished_at, owner,
+                   lease_token, trust_mode, title, payload, result)
+select (array(select id from endpoints))[1 + n % 20], new_id(at), at, at, at, case status when 'pending' then at end,
        status, claims, 5, claims, claims, 0, ('{issues,reviews,tickets}'::text[])[1 + n % 3], '',
        case claims when 1 then at end,
        case when status in ('claimed', 'retrying') then now() + interval '20 hours' end,

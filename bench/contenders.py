@@ -15,7 +15,7 @@ class Contender:
     title: str
     schema_file: str | None  # in the peer's package
     setup: str  # creates the queue, and a login with the contender's name
-    add_todos: str  # one with %(payload)s for each element of %(queues)s
+    add_todos: str  # one with %(payload)s for each element of %(queues)s and %(keys)s
     count_pending: str
     count_done: str
 
@@ -41,8 +41,9 @@ SWITCHBOARD = Contender(
         create role switchboard login in role switchboard_app""",
     add_todos="""
         select count(*) from switchboard.create_todos('bench', (
-            select jsonb_agg(jsonb_build_object('queue', q, 'title', 'Benchmark', 'payload', %(payload)s::jsonb))
-            from unnest(%(queues)s::text[]) q))""",
+            select jsonb_agg(jsonb_strip_nulls(jsonb_build_object(
+                'queue', q, 'title', 'Benchmark', 'payload', %(payload)s::jsonb, 'concurrency_key', key)))
+            from unnest(%(queues)s::text[], %(keys)s::text[]) t (q, key)))""",
     count_pending="select count(*) from switchboard.todos where state = 'pending'",
     count_done="select count(*) from switchboard.todos where state = 'done'",
 )
@@ -72,8 +73,8 @@ PROCRASTINATE = Contender(
         grant all on all sequences in schema public to procrastinate""",
     add_todos="""
         select procrastinate_defer_jobs_v1(array(
-            select (q, 'Benchmark', 0, null, null, %(payload)s::jsonb, null)::procrastinate_job_to_defer_v1
-            from unnest(%(queues)s::text[]) q))""",
+            select (q, 'Benchmark', 0, key, null, %(payload)s::jsonb, null)::procrastinate_job_to_defer_v1
+            from unnest(%(queues)s::text[], %(keys)s::text[]) t (q, key)))""",
     count_pending="select count(*) from procrastinate_jobs where status = 'todo'",
     count_done="select count(*) from procrastinate_jobs where status = 'succeeded'",
 )

@@ -30,6 +30,8 @@ SNAPSHOT_FACTOR = 10  # a run under a snapshot is longer, so that dead rows pile
 class Backlog(NamedTuple):
     per_second: int  # of a run: more than any contender finishes
     queues: tuple[str, ...] = QUEUES[:1]  # filled in turn
+    keys: int = 0  # how many concurrency keys the todos use in turn
+    behind_one_key: int = 0  # older todos that wait for a key whose holder is claimed
 
 
 @dataclass(frozen=True)
@@ -69,11 +71,12 @@ def running_server() -> Iterator[None]:
             SERVER.remove()
 
 
-def fill(contender: Contender, database: str, size: int, queues: tuple[str, ...] = QUEUES[:1]) -> None:
+def fill(contender: Contender, database: str, size: int, queues: tuple[str, ...] = QUEUES[:1], keys: int = 0) -> None:
     thousand = {"payload": PAYLOAD, "queues": list(islice(cycle(queues), 1000))}
     with psycopg.connect(SERVER.url(database), autocommit=True) as connection:
-        for _ in range(count(database, contender.count_pending), size, 1000):
-            connection.execute(contender.add_todos, thousand)
+        for start in range(count(database, contender.count_pending), size, 1000):
+            names = [f"key {number % keys}" if keys else None for number in range(start, start + 1000)]
+            connection.execute(contender.add_todos, thousand | {"keys": names})
         connection.execute("vacuum (freeze, analyze)")
 
 
@@ -86,7 +89,10 @@ def copy_database(template: str) -> str:
 @cache
 def make_template(contender: Contender, backlog: Backlog, seconds: int) -> str:
     database = copy_database(contender.name)
-    fill(contender, database, backlog.per_second * seconds, backlog.queues)
+    if backlog.behind_one_key:
+        fill(contender, database, backlog.behind_one_key, keys=1)
+        execute("select switchboard.claim_next('bench', 'holder', null, 86400)", database)
+    fill(contender, database, backlog.behind_one_key + backlog.per_second * seconds, backlog.queues, backlog.keys)
     return database
 
 

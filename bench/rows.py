@@ -31,6 +31,9 @@ WINDOW = with_budget('{"max_claims_per_window": 1000000, "window": {"period": "d
 IN_FLIGHT = with_budget('{"max_in_flight": 100}')
 BATCH, PGMQ_BATCH, _ = with_peers("batch", Backlog(per_second=75_000))
 LONG_CYCLE = replace(CYCLE, backlog=BATCH.backlog)
+OWN_KEYS, _, OWN_LOCKS = with_peers("cycle", ONE_QUEUE._replace(keys=10**9))
+SHARED_KEYS, _, SHARED_LOCKS = with_peers("cycle", ONE_QUEUE._replace(keys=1000))
+BUSY_KEY = replace(CYCLE, backlog=ONE_QUEUE._replace(behind_one_key=100_000))
 CREATE, *PEER_CREATES = with_peers("create", ONE_QUEUE)
 SILENT_CREATE = replace(CREATE, setup="select switchboard.update_endpoint('bench', p_notify => false)")
 
@@ -42,6 +45,9 @@ ROWS = [
     Row("in-flight", "with max_in_flight", 4, 0.6, IN_FLIGHT, [CYCLE]),
     Row("snapshot", "under an old snapshot", 4, 0.9, replace(LONG_CYCLE, snapshot=True), [LONG_CYCLE]),
     Row("batch", "batches of 100", 4, 0.9, BATCH, [PGMQ_BATCH]),
+    Row("keys", "every todo with its own key", 4, 1.0, OWN_KEYS, [OWN_LOCKS]),
+    Row("keys", "every todo with one of 1,000 keys", 4, 1.0, SHARED_KEYS, [SHARED_LOCKS]),
+    Row("busy-key", "100,000 other todos behind one key", 4, 0.9, BUSY_KEY, [CYCLE]),
     Row("create", "create", 1, None, CREATE, PEER_CREATES),
     Row("create", "create without NOTIFY", 1, None, SILENT_CREATE, PEER_CREATES),
     Row("create", "create", 16, None, CREATE, PEER_CREATES),

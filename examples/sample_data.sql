@@ -42,8 +42,24 @@ begin
     perform create_todo('reviewer', 'releases', 'Announce the release', p_after => array[v_todo.id]);
     perform create_todo('support', 'tickets', 'Ask whether the fix helped', p_available_at => now() + '1 day');
     perform claim_next('reviewer', 'reviewer', '{releases}');
-    perform run('discard', jsonb_build_object('id', id), p_as => 'me')
+    perform run('cancel', jsonb_build_object('id', id), p_as => 'me')
     from list_todos('support', 'refunds', p_limit => 1);
+
+    -- Priority, a concurrency key, debounce, and a claim that is being canceled
+    perform create_todo('support', 'tickets', 'Reply: the shop is down', p_priority => 'high');
+    perform create_todo('reviewer', 'reviews', 'Review: fix typos in the manual', p_priority => 'low');
+    perform create_todo('reviewer', 'reviews', 'Review: add gift cards', p_concurrency_key => 'github:acme/shop#420');
+    perform claim('reviewer', id, 'reviewer') from todos where concurrency_key = 'github:acme/shop#420';
+    perform create_todo('reviewer', 'reviews', 'Answer the comment on gift cards',
+                        p_concurrency_key => 'github:acme/shop#420');
+    perform create_todo('reviewer', 'reviews', format('Review: speed up the search (push %s)', n),
+                        jsonb_build_object('number', 421, 'commit', left(md5(n::text), 7)),
+                        p_concurrency_key => 'github:acme/shop#421', p_debounce_seconds => 600,
+                        p_instructions => 'Review this pull request. Run the tests first.')
+    from generate_series(1, 4) n;
+    perform run('cancel', jsonb_build_object('id', id, 'reason', 'The pull request was closed'), p_as => 'me')
+    from list_todos('reviewer', 'reviews', 'claimed') order by id limit 1;
+
     update todos
     set created_at = created_at - interval '50 minutes', finished_at = finished_at - interval '12 minutes',
         pending_since = pending_since - case queue when 'github' then interval '50 minutes' else '0' end,
@@ -52,6 +68,15 @@ begin
         counted_claims = claims;
     update attempts set claimed_at = claimed_at - interval '14 minutes', ended_at = ended_at - interval '12 minutes';
     update credentials set last_used_at = now() where endpoint_id in (select id from endpoints where slug <> 'agent');
+
+    -- Schedules: one that has run, and one that is paused
+    perform run('set_schedule', '{"endpoint": "reviewer", "name": "nightly", "cron": "30 2 * * mon-fri",
+        "tz": "Europe/Berlin", "queue": "releases", "title": "Update the dependencies", "priority": "low",
+        "payload": {"repository": "acme/shop"}, "instructions": "Open one pull request with all minor updates."}',
+        p_as => 'me');
+    perform run('run_schedule', '{"endpoint": "reviewer", "name": "nightly"}', p_as => 'me');
+    perform set_schedule('support', 'weekly-report', '@weekly', 'tickets', 'Summarize the tickets of the week');
+    perform run('pause_schedule', '{"endpoint": "support", "name": "weekly-report"}', p_as => 'me');
 
     -- Deliveries: accepted, in quarantine and refused
     v_token := split_part(run('create_webhook', '{"endpoint": "support", "queue": "tickets", "source_type": "generic"}',

@@ -16,7 +16,7 @@ from public, switchboard_readonly, switchboard_worker, switchboard_cron, switchb
 grant usage on schema switchboard to switchboard_readonly, switchboard_worker, switchboard_cron, switchboard_app;
 grant usage on schema switchboard_server to switchboard_cron, switchboard_app;  -- they may only call due_jobs
 
-grant select on todos, attempts, queues, events, statistics, totals, jobs, operations
+grant select on todos, attempts, queues, events, statistics, totals, jobs, operations, schedules
 to switchboard_readonly, switchboard_worker, switchboard_app;
 
 grant execute on function
@@ -25,16 +25,16 @@ grant execute on function
 to switchboard_readonly, switchboard_worker, switchboard_app;
 
 grant execute on function metrics, diagnose to switchboard_readonly, switchboard_app;
-grant execute on function answer to switchboard_app;
+grant execute on function answer, set_priority, set_schedule, delete_schedule to switchboard_app;
 
 grant execute on function
     create_todo, create_todos, claim_next, claim, heartbeat, complete, complete_batch, complete_and_claim_next, fail,
-    release, ask, retry, retry_failed, admit_claim
+    release, ask, retry, retry_failed, cancel, cancel_by_key, admit_claim
 to switchboard_worker, switchboard_app;
 
 grant execute on function
     reap_expired, requeue_due_retries, sweep_stalled, reopen_admission, retire_endpoints, aggregate_statistics, prune,
-    refresh_scan_hints, due_jobs
+    refresh_scan_hints, run_schedules, due_jobs
 to switchboard_cron, switchboard_app;
 
 grant execute on function

@@ -21,10 +21,10 @@ offset 0;
 
 
 create or replace view switchboard_private.visible_todos as
-select e.slug, (as_todo(t)).*, true as shows_history from reader, endpoints e join todos t on t.endpoint_id = e.id
+select e.slug, true as shows_history, (as_todo(t)).* from reader, endpoints e join todos t on t.endpoint_id = e.id
 where reader.sees_all
 union all
-(select e.slug, (as_todo(t)).*, 'get_todo' = any (e.operations)
+(select e.slug, 'get_todo' = any (e.operations), (as_todo(t)).*
  from reader, visible_endpoints e join todos t on t.endpoint_id = e.id
  where not reader.sees_all and t.queue = any (e.queues) and 'list_todos' = any (e.operations)
  offset 0);
@@ -36,12 +36,16 @@ select t.id, t.slug as endpoint, t.queue, t.state, t.status, t.title, t.attempt,
        t.available_at, t.claimed_at, t.lease_expires_at, t.next_retry_at, t.finished_at, t.blocked_on,
        (select max(r.last_rung_at) from doorbell_rings r
         where r.endpoint_id = t.endpoint_id and r.todo_id = t.id) as last_rung_at,
-       t.progress, t.result, t.payload, t.event_id, t.endpoint_id
+       t.progress, t.result, t.payload, t.event_id, t.endpoint_id, t.priority, t.concurrency_key,
+       (select k.todo_id from concurrency_keys k
+        where t.blocked_on = 'key' and k.endpoint_id = t.endpoint_id and k.key = t.concurrency_key) as key_holder_id,
+       t.instructions, t.merged, t.cancel_requested, t.cancel_reason
 from visible_todos t;
 
 comment on view switchboard.todos is
 'One row per todo. state: pending, claimed, done or failed. status is more precise: a pending todo may be scheduled or
-blocked (blocked_on: answer or todos), and a failed one is retrying, a dead_letter or canceled.';
+blocked (blocked_on: answer, todos or key), and a failed one is retrying, a dead_letter or canceled.
+key_holder_id: the todo that has the concurrency key for which this one waits.';
 
 
 create or replace view switchboard.attempts with (security_barrier) as
@@ -52,7 +56,8 @@ lateral (select * from all_attempts where endpoint_id = t.endpoint_id and todo_i
          offset 0) a;
 
 comment on view switchboard.attempts is
-'One row per ended attempt. outcome: done, failed, released, asked, expired, overridden (by an operator) or revoked.';
+'One row per ended attempt. outcome: done, failed, released, asked, expired, canceled, overridden (by an operator) or
+revoked.';
 
 
 create or replace view switchboard.queues with (security_barrier) as
@@ -115,8 +120,39 @@ where e.sees_all or t.queue = any (e.queues);
 
 comment on view switchboard.totals is
 'Counters per queue that never fall, up to a minute late: created, claimed, completed, failed, released, asked, expired,
-revoked, nudged, refused:<reason>, attempt:<1 to 5+>, delivery:<source type>:<verdict>, hook:<reason>:<outcome>, and
-charged: the claims of a queue that had a budget when they were counted.';
+canceled (while claimed), revoked, nudged, refused:<reason>, attempt:<1 to 5+>, delivery:<source type>:<verdict>,
+hook:<reason>:<outcome>, and charged: the claims of a queue that had a budget when they were counted.';
+
+
+create or replace view switchboard_private.schedule_summaries as
+select e.slug as endpoint, s.name, s.cron, s.tz,
+       case when not is_active then 'inactive' when s.paused then 'paused'
+            when invalid.field is not null then 'failing'
+            when s.skips >= 3 and t.id is not null and t.finished_at is null then 'skipping'
+            else 'active' end as status,
+       case when is_active then s.next_run_at end as next_run_at, s.last_run_at, t.id as last_todo_id,
+       t.status::text as last_todo_status, s.skips, invalid.field as invalid_field, s.queue, s.title,
+       s.priority::text as priority, s.instructions is not null as has_instructions, s.endpoint_id
+from schedules s join endpoints e on e.id = s.endpoint_id
+left join lateral (select id, status, finished_at from todos where id = s.last_todo_id offset 0) t on true,
+lateral (select e.active_until > (select switchboard_private.now())) active (is_active),
+lateral (select case when s.queue <> all (e.queues) then 'queue' else nullif(s.invalid_field, 'queue') end)
+    invalid (field);
+
+
+create or replace view switchboard.schedules with (security_barrier) as
+select s.*, case when e.sees_all then whole.instructions end as instructions,
+       case when e.sees_all then whole.payload end as payload
+from visible_endpoints e,
+lateral (select * from schedule_summaries
+         where endpoint_id = e.id and (e.sees_all or (queue = any (e.queues) and 'list_schedules' = any (e.operations)))
+         offset 0) s,
+lateral (select instructions, payload from schedules where endpoint_id = e.id and name = s.name offset 0) whole;
+
+comment on view switchboard.schedules is
+'One row per schedule. status: active, paused, skipping (three times or more, because its last todo is live), failing
+(invalid_field says whether its queue or its tz no longer exists) or inactive (the endpoint is revoked or expired).
+A bound login needs list_schedules in its grant, and sees neither instructions nor payload.';
 
 
 create or replace view switchboard.jobs with (security_barrier) as

@@ -105,38 +105,48 @@ alter type todo_status rename to old_todo_status;
 
 create type todo_status as enum
     ('pending', 'scheduled', 'blocked', 'claimed', 'retrying', 'dead_letter', 'canceled', 'done');
+create type todo_priority as enum ('high', 'normal', 'low');
 
+-- Indexed columns come early, because every update reads them.
 create table todos (
-    endpoint_id     uuid not null,
-    id              uuid not null,
-    created_at      timestamptz not null,
-    pending_since   timestamptz not null,
-    status          todo_status not null,
-    attempt         integer not null default 0,
-    max_attempts    integer not null,
-    claims          integer not null default 0,
-    counted_claims  integer not null default 0,
-    releases        integer not null default 0,
-    has_dependents  boolean not null default false,
-    queue           text collate "C" not null,
-    assignee        text collate "C" not null,
-    trust_mode      text not null,
-    blocked_on      text,
-    queued_at       timestamptz,
-    due_at          timestamptz,
-    asked_at        timestamptz,
-    finished_at     timestamptz,
-    claimed_at      timestamptz,
-    owner           text collate "C",
-    lease_token     text collate "C",
-    idempotency_key text collate "C",
-    event_id        uuid,
-    kind            text,
-    source          text,
-    progress        text,
-    result          jsonb,
-    title           text not null,
-    payload         jsonb not null
+    endpoint_id      uuid not null,
+    id               uuid not null,
+    created_at       timestamptz not null,
+    pending_since    timestamptz not null,
+    order_at         timestamptz not null,
+    status           todo_status not null,
+    priority         todo_priority not null default 'normal',
+    attempt          integer not null default 0,
+    max_attempts     integer not null,
+    claims           integer not null default 0,
+    counted_claims   integer not null default 0,
+    releases         integer not null default 0,
+    has_dependents   boolean not null default false,
+    cancel_requested boolean not null default false,
+    queue            text collate "C" not null,
+    assignee         text collate "C" not null,
+    trust_mode       text not null,
+    blocked_on       text collate "C",
+    queued_at        timestamptz,
+    due_at           timestamptz,
+    asked_at         timestamptz,
+    finished_at      timestamptz,
+    claimed_at       timestamptz,
+    owner            text collate "C",
+    lease_token      text collate "C",
+    idempotency_key  text collate "C",
+    concurrency_key  text collate "C",
+    debounced_by     text collate "C",
+    event_id         uuid,
+    kind             text,
+    source           text,
+    progress         text,
+    cancel_reason    text,
+    result           jsonb,
+    title            text not null,
+    payload          jsonb not null,
+    instructions     text,
+    merged           jsonb
 ) with (
     fillfactor = 45,                                      -- a claim finds room on the same page, which saves WAL
     toast_tuple_target = 256,                             -- in rows over 2 kB, updates do not copy the payload
@@ -150,7 +160,7 @@ blocked: waits for what blocked_on says.
 claimed: owner has a lease until due_at.
 retrying: an attempt failed; becomes pending at due_at.
 dead_letter: failed for good, or its endpoint was revoked or expired.
-canceled: a person ended it.
+canceled: somebody ended it with cancel.
 done: completed.
 Callers also see a state: pending for the first three, and failed for retrying, dead_letter and canceled.';
 comment on column todos.id is 'Version 7, so that id order is creation order.';
@@ -160,8 +170,9 @@ comment on column todos.claims is 'Never lowered. It numbers the attempts in the
 comment on column todos.counted_claims is 'The last claim that the statistics counted while it was running.';
 comment on column todos.has_dependents is 'Another todo was created to wait for this one. See dependencies.';
 comment on column todos.assignee is 'The only one who may claim it. Empty: anybody.';
-comment on column todos.blocked_on is 'answer: a person has to answer a question. todos: see dependencies.';
-comment on column todos.queued_at is 'Its position in the queue while it is pending. Assigned todos go by created_at.';
+comment on column todos.blocked_on is
+'answer: a person has to answer a question. todos: see dependencies. key: another todo has its concurrency key.';
+comment on column todos.queued_at is 'Its position in the queue while it is pending. Assigned todos go by order_at.';
 comment on column todos.due_at is 'It cannot be claimed before this time: the end of a lease, a backoff or a delay.';
 comment on column todos.asked_at is 'When the open question was asked.';
 comment on column todos.finished_at is 'When it became done, canceled or a dead letter. Null while it is live.';
@@ -171,6 +182,15 @@ comment on column todos.lease_token is
 comment on column todos.releases is 'How often it was released. The first 20 releases give the attempt back.';
 comment on column todos.trust_mode is 'How it arrived: signed, token, open, operator, agent or sql.';
 comment on column todos.result is 'The result, the error or the open question. It never decides a transition.';
+comment on column todos.priority is 'Claims take high before normal before low.';
+comment on column todos.order_at is
+'Its place among the live todos of one priority, and among those that wait for one key. Without a key, it is
+created_at. With a key, it is when the todo asks for the key. If it has to wait, it is reset when it gets the key.';
+comment on column todos.concurrency_key is 'See concurrency_keys.';
+comment on column todos.debounced_by is 'Who created it, if it was created with debounce.';
+comment on column todos.merged is 'The earlier titles and payloads, oldest first, if other todos were merged into it.';
+comment on column todos.cancel_requested is 'It was canceled while it was claimed. Cleared by retry.';
+comment on column todos.instructions is 'What an operator or a trusted program tells the worker to do.';
 
 create table dependencies (
     endpoint_id uuid not null,
@@ -186,11 +206,11 @@ comment on table dependencies is 'The todo todo_id must not start before the tod
 comment on column dependencies.number is 'Counts the dependents of after_id, for their limit.';
 comment on column dependencies.is_met is 'The todo after_id is done.';
 
-insert into todos (endpoint_id, id, created_at, pending_since, status, attempt, max_attempts, claims, counted_claims,
-                   releases, has_dependents, queue, assignee, trust_mode, blocked_on, queued_at, due_at, asked_at,
-                   finished_at, claimed_at, owner, lease_token, idempotency_key, event_id, kind, source, progress,
-                   result, title, payload)
-select endpoint_id, id, created_at, pending_since,
+insert into todos (endpoint_id, id, created_at, pending_since, order_at, status, attempt, max_attempts, claims,
+                   counted_claims, releases, has_dependents, queue, assignee, trust_mode, blocked_on, queued_at, due_at,
+                   asked_at, finished_at, claimed_at, owner, lease_token, idempotency_key, event_id, kind, source,
+                   progress, result, title, payload)
+select endpoint_id, id, created_at, pending_since, created_at,
        -- A worker could fail with the same result as a discarded todo. Such a todo stays a dead letter.
        case when status = 'dead_letter' and result = '{"error": "discarded"}' and not exists (
                 select from attempts a where a.endpoint_id = t.endpoint_id and a.todo_id = t.id
@@ -214,12 +234,15 @@ drop type old_todo_status;
 alter table queue_counts alter status type todo_status using status::todo_status;
 
 alter table todos add primary key (id) with (fillfactor = 30);  -- a claim and a completion each add an entry
-create index todos_pending on todos (hashtextextended(queue, uuid_hash_extended(endpoint_id, 0)), queued_at)
+create index todos_pending
+    on todos (hashtextextended(queue, uuid_hash_extended(endpoint_id, hashenum(priority))), queued_at)
     with (fillfactor = 30) where queued_at is not null and assignee = '';
-create index todos_due on todos (endpoint_id, status, queue, due_at) where due_at is not null;
+create index todos_due on todos (endpoint_id, status, queue, priority, due_at) where due_at is not null;
 create index todos_by_status on todos (endpoint_id, status, queue, id) where status <> 'claimed';
-create index todos_trusted on todos (endpoint_id, assignee, queue, created_at)
+create index todos_trusted on todos (endpoint_id, assignee, queue, priority, order_at)
     where status = 'pending' and trust_mode <> 'open';
+create index todos_by_key on todos (endpoint_id, concurrency_key, blocked_on, order_at, id, debounced_by)
+    where concurrency_key is not null and finished_at is null;
 create index todos_questions on todos (endpoint_id, asked_at) where asked_at is not null;
 create unique index todos_live_key on todos (endpoint_id, idempotency_key)
     where idempotency_key is not null and finished_at is null;
@@ -229,7 +252,9 @@ alter table todos alter endpoint_id set (n_distinct = 1); -- plan for the larges
 -- No samples of content in the planner's statistics: the estimates of EXPLAIN would reveal them to other endpoints.
 alter table todos alter title set statistics 0, alter payload set statistics 0, alter result set statistics 0,
     alter progress set statistics 0, alter idempotency_key set statistics 0, alter owner set statistics 0,
-    alter kind set statistics 0, alter source set statistics 0;
+    alter kind set statistics 0, alter source set statistics 0, alter concurrency_key set statistics 0,
+    alter debounced_by set statistics 0, alter cancel_reason set statistics 0, alter instructions set statistics 0,
+    alter merged set statistics 0;
 
 -- Not for an empty table, which would then be planned as if it stayed empty.
 do $$
@@ -240,8 +265,13 @@ begin
 end $$;
 
 
--- Results of public functions get the status. In created_todo, "created" remains the last field.
+-- Results of public functions get more fields. In created_todo, "created" remains the last field.
 
-alter type switchboard.todo add attribute status text;
+alter type switchboard.todo add attribute status text,
+    add attribute priority text, add attribute concurrency_key text collate "C", add attribute instructions text,
+    add attribute merged jsonb, add attribute cancel_requested boolean, add attribute cancel_reason text;
 alter type switchboard.created_todo rename attribute created to status;
-alter type switchboard.created_todo alter attribute status type text, add attribute created boolean;
+alter type switchboard.created_todo alter attribute status type text,
+    add attribute priority text, add attribute concurrency_key text collate "C", add attribute instructions text,
+    add attribute merged jsonb, add attribute cancel_requested boolean, add attribute cancel_reason text,
+    add attribute created boolean;

@@ -50,10 +50,10 @@ create temp table allowed (roles, names) as values
      '{get_todo, list_todos, todo_history, admission_status, admission_window}'::text[]),
     ('{admin,server,app,readonly}', '{metrics, diagnose}'),
     ('{admin,server,app,worker}', '{create_todo, create_todos, claim_next, claim, heartbeat, complete, complete_batch,
-        complete_and_claim_next, fail, release, ask, retry, retry_failed, admit_claim}'),
+        complete_and_claim_next, fail, release, ask, retry, retry_failed, cancel, cancel_by_key, admit_claim}'),
     ('{admin,server,app,cron}', '{reap_expired, requeue_due_retries, sweep_stalled, reopen_admission,
-        retire_endpoints, aggregate_statistics, prune, refresh_scan_hints, due_jobs}'),
-    ('{admin,server,app}', '{answer}'),
+        retire_endpoints, aggregate_statistics, prune, refresh_scan_hints, run_schedules, due_jobs}'),
+    ('{admin,server,app}', '{answer, set_priority, set_schedule, delete_schedule}'),
     ('{admin,server}', '{authenticate, call, find_webhook, receive_delivery, refuse_delivery,
         take_doorbell, close_doorbell, take_hook_calls, finish_hook_call, sign_in, sign_out, open_task, call_task,
         list_fingerprints}'),
@@ -103,5 +103,7 @@ select set_eq($$ select name collate "default" from operations where access = 'd
     'the default grant');
 select set_eq($$ select name collate "default" from operations where access = 'by_name' $$, '{retry, create_todo,
     set_admission_policy, clear_admission_policy, create_webhook, list_webhooks, rotate_webhook, delete_webhook,
+    set_schedule, list_schedules, delete_schedule,
     add_webhook_route, list_webhook_routes, remove_webhook_route, create_notify_hook, list_notify_hooks,
-    rotate_notify_hook, delete_notify_hook, pause_queue, move_todo}'::text[], 'what can be granted by name');
+    rotate_notify_hook, delete_notify_hook, pause_queue, move_todo, cancel, cancel_by_key}'::text[],
+    'what can be granted by name');

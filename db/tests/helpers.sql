@@ -159,4 +159,7 @@ $$;
 -- Claims do this at random.
 create function tests.advance_hints() returns void
 language sql set search_path = switchboard_private, pg_temp
-as $$ select advance_hints(e, null) from endpoints e $$;
+as $$
+    select advance_hints(e, jsonb_populate_record(newest_hints(e.id), '{"set_at": null, "due_from": null,
+                                                                        "pending_from": null}')) from endpoints e
+$$;

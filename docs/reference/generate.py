@@ -38,7 +38,7 @@ ERRORS = {
     "forbidden": "The queue or operation is not granted.",
     "not_found": "It does not exist, or it belongs to somebody else.",
     "conflict": "Its current state does not allow this.",
-    "limit_exceeded": "There are too many webhooks, routes or notify hooks.",
+    "limit_exceeded": "There are too many webhooks, routes, notify hooks or schedules.",
     "too_large": "A payload, result or request body is too large.",
     "deferred": "The queue is paused or over its budget. See `next_eligible_at`.",
     "rate_limited": "There are too many requests. Only the server reports this.",

@@ -15,7 +15,9 @@ from switchboard.register.validation import check_arguments
 from switchboard.wording import add_wording
 
 # A client may cut a long response. What it needs to finish the todo comes first, what may be long comes last.
-KEY_ORDER = {"id": -3, "lease_token": -2, "lease_expires_at": -1, "result": 1, "previous": 2, "payload": 3}
+KEY_ORDER = {"id": -3, "lease_token": -2, "lease_expires_at": -1, "result": 1, "previous": 2, "payload": 3, "merged": 4}
+# Responses to agents and the text that commands print leave out these values.
+DEFAULTS = {"priority": "normal", "cancel_requested": False}
 
 
 @dataclass(frozen=True)

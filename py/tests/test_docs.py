@@ -8,7 +8,7 @@ import pytest
 from servers import ROOT, Server
 
 
-@pytest.mark.parametrize("page", ["docs/sql.md", "docs/budgets.md"])
+@pytest.mark.parametrize("page", ["docs/sql.md", "docs/budgets.md", "docs/flow-control.md"])
 def test_sql_examples_run_after_those_of_the_readme(page: str, postgres: Server, database_url: str) -> None:
     text = (ROOT / "README.md").read_text() + (ROOT / page).read_text()
     script = "select switchboard.create_human('me');" + "".join(re.findall(r"```sql\n(.*?)```", text, re.DOTALL))

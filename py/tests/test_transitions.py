@@ -27,10 +27,12 @@ ACTIONS = {
     "claim": "claim('agent', id_of('a'), %(caller)s)",
     "answer": "answer('agent', id_of('a'), 'Because.')",
     "retry": "retry('agent', id_of('a'))",
-    "discard": "run('discard', jsonb_build_object('id', id_of('a')))",
+    "cancel": "cancel('agent', id_of('a'))",
+    "cancel with force": "run('cancel', jsonb_build_object('id', id_of('a'), 'force', true))",
     **HOLDER_ACTIONS,
     **EVENTS,
 }
+VARIANTS = ["ordinary", "last attempt", "cancel_requested"]  # the last three columns of the table
 STEPS_TO = {
     "pending": [],
     "scheduled": ["claim", "release with a time"],
@@ -38,7 +40,7 @@ STEPS_TO = {
     "claimed": ["claim"],
     "retrying": ["claim", "fail"],
     "dead_letter": ["claim", "fail without retry"],
-    "canceled": ["discard"],
+    "canceled": ["cancel"],
     "done": ["claim", "complete"],
 }
 
@@ -49,11 +51,12 @@ def read_table(first_heading: str) -> list[list[str]]:
     return [[cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines()[2:]]
 
 
-def try_action(connection: psycopg.Connection, status: str, action: str, caller: str, last_attempt: bool) -> str:
+def try_action(connection: psycopg.Connection, status: str, action: str, caller: str, variant: str) -> str:
     """Return "conflict", "unchanged", or the new status and state."""
     last = 2 if status == "retrying" else 1  # A retrying todo has an attempt left.
-    connection.execute("select create_todo('agent', 'inbox', 'a', p_max_attempts => %s)", [last if last_attempt else 5])
-    for step in STEPS_TO[status]:
+    attempts = last if variant == "last attempt" else 5
+    connection.execute("select create_todo('agent', 'inbox', 'a', p_max_attempts => %s)", [attempts])
+    for step in STEPS_TO[status] + ["cancel"] * (variant == "cancel_requested"):
         connection.execute(f"select {ACTIONS[step]}", {"caller": "holder"})
     connection.execute("select advance_clock('1 second')")
     ((before,),) = connection.execute("select to_jsonb(t) from todos t")
@@ -65,7 +68,7 @@ def try_action(connection: psycopg.Connection, status: str, action: str, caller:
             raise
         return "conflict"
     ((after,),) = connection.execute("select to_jsonb(t) from todos t")
-    return "unchanged" if after == before else f"{after['status']} ({after['state']})"
+    return "unchanged" if after == before and action in EVENTS else f"{after['status']} ({after['state']})"
 
 
 @pytest.mark.parametrize("caller", ["holder", "somebody else"])
@@ -79,19 +82,21 @@ def test_only_documented_transitions_happen(helpers_database_url: str, caller: s
 def check_transitions(connection: psycopg.Connection, caller: str, undo: Callable[[], AbstractContextManager]) -> None:
     states = {status: state for status, state, _ in read_table("status")}
     transitions = {
-        (status, action, last_attempt): on_last_attempt if last_attempt and on_last_attempt else target
-        for statuses, action, target, on_last_attempt in read_table("from")
-        for status, last_attempt in product(statuses.split(", "), (False, True))
+        (status, action, variant): target or targets[0]
+        for statuses, actions, *targets in read_table("from")
+        for status, action in product(statuses.split(", "), actions.split(", "))
+        for variant, target in zip(VARIANTS, targets, strict=True)
+        if status == "claimed" or variant != "cancel_requested"
     }
-    cases = list(product(states, ACTIONS, (False, True)))
+    cases = [*product(states, ACTIONS, VARIANTS[:2]), *product(["claimed"], ACTIONS, VARIANTS[2:])]
     assert set(transitions) <= set(cases)
 
     connection.execute("call set_up()")
     for case in cases:
-        status, action, last_attempt = case
+        status, action, variant = case
         if case in transitions and (caller == "holder" or action not in HOLDER_ACTIONS):
             expected = f"{transitions[case]} ({states[transitions[case]]})"
         else:
             expected = "unchanged" if action in EVENTS else "conflict"
         with undo():
-            assert try_action(connection, status, action, caller, last_attempt) == expected, case
+            assert try_action(connection, status, action, caller, variant) == expected, case

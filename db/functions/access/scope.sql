@@ -82,6 +82,7 @@ as $$
     select case when not may_read_todos(p_endpoint)
                      and (p_is_agent or not pg_has_role(session_user, 'switchboard_app', 'member'))
         then jsonb_populate_record(p_todo, '{"title": "", "payload": null, "result": null, "progress": null,
-                                             "idempotency_key": null, "kind": null, "source": null}')
+                                             "idempotency_key": null, "kind": null, "source": null, "merged": null,
+                                             "concurrency_key": null, "instructions": null, "cancel_reason": null}')
         else p_todo end
 $$;

@@ -1,12 +1,11 @@
 -- The parts that responses share. For MCP clients, py/switchboard/agents/size.py then cuts what is too long.
 
--- A todo without its payload, its result and its null fields.
+-- A todo without its null fields and those that can be long.
 create or replace function switchboard_private.todo_summary(p_todo switchboard.todo) returns jsonb
 language plpgsql stable
 as $$
 begin
-    p_todo.payload := null;
-    p_todo.result  := null;
+    select null, null, null, null into p_todo.payload, p_todo.result, p_todo.merged, p_todo.instructions;
     return jsonb_strip_nulls(to_jsonb(p_todo));
 end $$;
 
@@ -31,7 +30,10 @@ declare
         order by a.number desc limit 1);
 begin
     return without_nulls(to_jsonb(p_todo) || jsonb_build_object('previous', without_nulls(v_previous)))
-        || dependencies_json(p_todo.id) || conversation_json(p_todo);
+        || dependencies_json(p_todo.id) || conversation_json(p_todo)
+        || case when p_todo.blocked_on = 'key' then jsonb_build_object('blocked_by', array(
+               select jsonb_build_object('id', t.id, 'status', t.status) from todos t
+               where t.id = key_holder(p_todo.endpoint_id, p_todo.concurrency_key))) else '{}' end;
 end $$;
 
 

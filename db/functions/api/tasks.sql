@@ -80,6 +80,7 @@ $$;
 create or replace function switchboard_private.release_unused_claim(p_endpoint endpoints, p_todo jsonb) returns void
 language sql
 as $$
+    select lock_key_of(p_endpoint.id, (p_todo->>'id')::uuid);
     select switchboard.release(p_endpoint.slug, unused.id, p_endpoint.slug, unused.lease_token,
                                p_reason => 'the agent cancelled claim_next')
     from (select t.id, t.lease_token from todos t

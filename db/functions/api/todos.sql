@@ -5,11 +5,16 @@ language plpgsql
 as $$
 declare
     v_is_agent boolean := (p_request.caller).role = 'agent';
-    v_todo     switchboard.created_todo := add_todo(p_request.endpoint, parse_todo(
-        p_request.endpoint, switchboard_private.now(), case when v_is_agent then 'agent' else 'operator' end,
-        p_request.arguments - 'endpoint'), parse_after(p_request.arguments->'after'));
+    v_new      todos   := parse_todo(p_request.endpoint, switchboard_private.now(),
+                                     case when v_is_agent then 'agent' else 'operator' end,
+                                     p_request.arguments - 'endpoint');
+    v_todo     switchboard.created_todo;
 begin
-    if v_todo.created and not v_is_agent then
+    if v_new.debounced_by is not null then
+        v_new.debounced_by := (p_request.caller).name;
+    end if;
+    v_todo := add_todo(p_request.endpoint, v_new, parse_after(p_request.arguments->'after'));
+    if (v_todo.created or v_new.debounced_by is not null) and not v_is_agent then
         perform write_audit(p_request, v_todo.id::text);
     end if;
     return jsonb_build_object('created', v_todo.created) || todo_response(hide_unless_readable(
@@ -116,18 +121,23 @@ create or replace function switchboard_private.op_get_todo(p_request request) re
 language plpgsql
 as $$
 declare
-    v_todo switchboard.todo := read_todo((p_request.endpoint).id, visible_queues(p_request), p_request.id);
+    v_todo  switchboard.todo := read_todo((p_request.endpoint).id, visible_queues(p_request), p_request.id);
+    v_field text             := p_request.arguments->>'field';
 begin
     if not p_request.arguments ?| '{field,offset}' then
         return jsonb_build_object('todo',
-            todo_json(v_todo) || todo_deferral(v_todo) || jsonb_build_object('endpoint', (p_request.endpoint).slug));
-    elsif checked_choice('field', p_request.arguments->>'field', '{payload,result}') = 'result' then
+            todo_json(v_todo) || todo_deferral(v_todo) || jsonb_build_object('endpoint', (p_request.endpoint).slug)
+            || case (p_request.caller).role when 'agent' then '{}'
+                                            else jsonb_build_object('cause', todo_cause(v_todo)) end);
+    elsif checked_choice('field', v_field, '{payload,result,merged,instructions}') = 'result' then
         -- A todo that is being retried has no result of its own, so this is the previous attempt's.
         return text_piece(coalesce(v_todo.result, (
             select a.result from attempts a where a.endpoint_id = v_todo.endpoint_id and a.todo_id = v_todo.id
             order by a.number desc limit 1), 'null')::text, p_request);
     end if;
-    return text_piece(v_todo.payload::text, p_request);
+    return text_piece(case v_field when 'merged'       then coalesce(v_todo.merged, '[]')
+                                   when 'instructions' then coalesce(to_jsonb(v_todo.instructions), 'null')
+                                   else v_todo.payload end::text, p_request);
 end $$;
 
 
@@ -166,6 +176,7 @@ declare
     v_claimed_at timestamptz;
 begin
     if p_request.arguments->'force' = 'true' then
+        perform lock_key_of((p_request.endpoint).id, p_request.id);
         select t.owner, t.claimed_at into v_owner, v_claimed_at from todos t
         where t.endpoint_id = (p_request.endpoint).id and t.id = p_request.id and t.status = 'claimed'
         for no key update;
@@ -194,19 +205,6 @@ begin
         where a.endpoint_id = p_todo.endpoint_id and a.todo_id = p_todo.id and a.number = (table todo);
     end if;
     return todo_response(p_todo);
-end $$;
-
-
-create or replace function switchboard_private.op_discard(p_request request) returns jsonb
-language plpgsql
-as $$
-begin
-    if (lock_todo((p_request.endpoint).id, null, p_request.id)).status in ('claimed', 'done', 'canceled') then
-        perform raise_error('conflict', 'the todo is claimed, done or already canceled');
-    end if;
-    perform end_waiting_todos(p_request.endpoint, array[p_request.id], 'canceled'),
-            write_audit(p_request, p_request.id::text);
-    return todo_response(read_todo((p_request.endpoint).id, null, p_request.id));
 end $$;
 
 

@@ -27,6 +27,7 @@ as $$
     select coalesce(encode(convert_to(case
         when p_name = 'humans'              then p_item->>'name'
         when p_name = 'endpoints'           then p_item->>'slug'
+        when p_name = 'schedules'           then concat_ws(' ', p_item->>'endpoint', p_item->>'name')
         when p_name in ('queues', 'totals') then concat_ws(' ', p_item->>'endpoint', p_item->>'queue',
                                                            p_item->>'counter')
         when p_name in ('questions', 'claims', 'webhooks', 'hooks', 'tokens', 'sessions', 'identities')

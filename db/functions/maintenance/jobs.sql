@@ -5,7 +5,7 @@
 
 insert into maintenance_jobs (name)
 select unnest(array['reap_expired', 'requeue_due_retries', 'sweep_stalled', 'reopen_admission', 'retire_endpoints',
-                    'aggregate_statistics', 'prune', 'refresh_scan_hints'])
+                    'aggregate_statistics', 'prune', 'refresh_scan_hints', 'run_schedules'])
 except select name from maintenance_jobs;
 
 
@@ -53,8 +53,8 @@ as $$ select run_job('prune') + prune_sessions() + prune_audit_log() $$;
 
 comment on function switchboard.prune is
 'Maintenance: deletes ended todos, events and audit entries beyond their endpoint''s retention, budget windows and
-statistics after 35 days, calls of notify hooks after 7 days, expired MCP tasks, and ended sessions of the board.
-Audit entries about people and their tokens are deleted after a year. Returns how many.';
+statistics after 35 days, calls of notify hooks after 7 days, expired MCP tasks, unused concurrency keys, and ended
+sessions of the board. Audit entries about people and their tokens are deleted after a year. Returns how many.';
 
 
 create or replace function switchboard.refresh_scan_hints() returns integer
@@ -98,7 +98,6 @@ set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan
 as $$
 declare
     v_batch    constant integer := 1000;
-    v_deadline timestamptz      := clock_timestamp() + interval '0.4 seconds';
     v_now      timestamptz      := switchboard_private.now();
     v_total    integer          := 0;
     v_count    integer;
@@ -123,7 +122,7 @@ begin
         loop
             v_count := run_batch(p_job, v_endpoint, v_batch);
             v_total := v_total + v_count;
-            if clock_timestamp() > v_deadline then
+            if switchboard_private.now() > v_now + interval '0.4 seconds' then
                 update maintenance_jobs j
                 set last_endpoint_id = v_endpoint.id, has_more = j.has_more or v_count >= v_batch where j.name = p_job;
                 return v_total;
@@ -155,6 +154,7 @@ begin
         when 'retire_endpoints'    then end_live_todos(p_endpoint, p_limit)
         when 'prune'               then prune_endpoint(p_endpoint, 10 * p_limit)
         when 'refresh_scan_hints'  then reset_hints(p_endpoint)
+        when 'run_schedules'       then run_due_schedules(p_endpoint)
     end;
 exception when lock_not_available then
     return 0;

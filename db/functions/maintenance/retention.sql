@@ -48,7 +48,7 @@ begin
     from (table old_audit union all table old_calls union all table old_statistics union all table old_tasks
           union all table old_windows) deleted;
 
-    v_count := v_count + prune_todos(p_endpoint, v_cutoff, p_limit);
+    v_count := v_count + prune_todos(p_endpoint, v_cutoff, p_limit) + prune_keys(p_endpoint.id, p_limit);
 
     delete from events where ctid = any (array(
         select e.ctid from events e
@@ -95,6 +95,7 @@ begin
     end if;
 
     delete from dependencies d where d.todo_id = any (v_ids);
+    delete from merged_idempotency_keys m where m.todo_id = any (v_ids);
     delete from attempts a where a.endpoint_id = p_endpoint.id and a.todo_id = any (v_ids);
     delete from doorbell_rings r where r.endpoint_id = p_endpoint.id and r.todo_id = any (v_ids);
     delete from audit_log a  -- a script can cause these for every todo, so retention_rows has to limit them too

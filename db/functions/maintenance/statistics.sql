@@ -75,7 +75,7 @@ begin
                 select t.ctid from todos t
                 where t.endpoint_id = e.id and t.status = 'claimed' and t.due_at is not null
                   and t.counted_claims < t.claims
-                order by t.queue, t.due_at for no key update skip locked) running
+                order by t.queue, t.priority, t.due_at for no key update skip locked) running
             limit 5000))
         returning endpoint_id, queue, attempt, claimed_at, pending_since)
     insert into activity (endpoint_id, amount, queue, attempt, claimed_at, waited_from)

@@ -18,6 +18,8 @@ as $$
          'Set them again with `switchboard queue budget set`.'),
         ('hooks', '{hook_failing}', 'warning', 'Endpoints have failing notify hooks',
          'Find them with `switchboard hook list`, and repair or delete them.'),
+        ('schedules', '{schedule_failing, schedule_skipping}', 'warning', 'Queues have schedules that create no todos',
+         '`switchboard problems` says why.'),
         ('loops', '{loop}', 'warning', 'Queues feed themselves',
          'Pause them. `switchboard health` shows who causes the todos.'),
         ('queues', '{stalled}', 'warning', 'Queues are stalled',
@@ -28,8 +30,8 @@ as $$
 $$;
 
 comment on function switchboard.diagnose is
-'Returns one row for each check of maintenance, budgets, notify hooks and queues. subjects lists what has the problem;
-it is empty if the check passed. `switchboard doctor` shows these checks together with its own.';
+'Returns one row for each check of maintenance, budgets, notify hooks, schedules and queues. subjects lists what has the
+problem; it is empty if the check passed. `switchboard doctor` shows these checks together with its own.';
 
 
 create or replace function switchboard_private.op_get_health(p_request request) returns jsonb

@@ -89,6 +89,7 @@ as $$
         ('failed',    'todos_completed_total',           array['queue', queue, 'outcome', 'failed']),
         ('released',  'todos_completed_total',           array['queue', queue, 'outcome', 'released']),
         ('asked',     'todos_completed_total',           array['queue', queue, 'outcome', 'asked']),
+        ('canceled',  'todos_completed_total',           array['queue', queue, 'outcome', 'canceled']),
         ('revoked',   'todos_completed_total',           array['queue', queue, 'outcome', 'revoked']),
         ('expired',   'todo_leases_expired_total',       array['queue', queue]),
         ('attempt',   'todo_attempts_total',             array['queue', queue, 'attempt_bucket', part[2]]),

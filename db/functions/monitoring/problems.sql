@@ -30,6 +30,12 @@ begin
                  jsonb_build_object('id', h.id, 'host', substring(h.url from '//([^/?]+)'), 'error', h.last_error)
           from unnest(v_endpoints) e join notify_hooks h on h.endpoint_id = e.id where h.failing_since is not null
           union all
+          select 'schedule_' || s.status, s.endpoint, s.queue, case s.status when 'skipping' then s.last_run_at end,
+                 jsonb_build_object('name', s.name) || case s.status
+                     when 'skipping' then jsonb_build_object('id', s.last_todo_id, 'count', s.skips)
+                     else jsonb_build_object('invalid_field', s.invalid_field) end
+          from schedule_summaries s where s.endpoint_id = any (p_endpoint_ids) and s.status in ('failing', 'skipping')
+          union all
           select 'deliveries_refused', e.slug, w.queue, min(r.received_at), jsonb_build_object(
               'id', w.id, 'source_type', w.source_type, 'count', count(*), 'reasons', array_agg(distinct r.reason))
           from unnest(v_endpoints) e

@@ -117,7 +117,8 @@ as $$
     select sorted_page(p_request, 'claims', array(
         select jsonb_build_object(
             'id', t.id, 'endpoint', e.slug, 'queue', t.queue, 'title', t.title, 'owner', t.owner,
-            'progress', shorten(t.progress, 200), 'claimed_at', t.claimed_at, 'lease_expires_at', t.due_at)
+            'progress', shorten(t.progress, 200), 'claimed_at', t.claimed_at, 'lease_expires_at', t.due_at,
+            'cancel_requested', t.cancel_requested)
         from endpoints e, unnest(all_queues(e.id)) q, lateral (select * from claimed_todos(e.id, q) limit 1000) t
         where e.id = any (p_request.endpoint_ids) and matches_filter(p_request, 'queue', q)
           and follows_before(p_request, 'claims', jsonb_build_object('claimed_at', t.claimed_at, 'id', t.id))

@@ -5,8 +5,8 @@ language plpgsql immutable
 as $$
 declare
     v_ranking constant text[] := '{question, maintenance_late, stalled, queue_removed, unknown_assignee,
-        admission_unavailable, loop, long_claim, dead_letters, blocked, hook_failing, deliveries_refused, zero_budget,
-        window_exhausted, backlog, quarantine, paused}';
+        admission_unavailable, schedule_failing, loop, long_claim, dead_letters, blocked, schedule_skipping,
+        hook_failing, deliveries_refused, zero_budget, window_exhausted, backlog, quarantine, paused}';
 begin
     return array(
         select jsonb_strip_nulls(problem)

@@ -69,7 +69,7 @@ begin
 end $$;
 
 
--- Records the ring of the oldest todo that is due for one, and returns the todo's id.
+-- Records the ring of the first todo that is due for one, and returns the todo's id.
 create or replace function switchboard_private.record_ring(p_endpoint endpoints, p_only_new boolean) returns uuid
 language plpgsql
 as $$
@@ -91,7 +91,7 @@ begin
            or r.last_rung_at < t.pending_since                      -- it was moved or retried
            or (t.ordinality = 1 and r.last_rung_at < n.reopened_at))
       and (not p_only_new or t.pending_since > v_now - interval '1 minute')
-    order by t.id limit 1
+    order by t.priority, t.order_at limit 1
     on conflict (endpoint_id, todo_id, claims) do update
     set rings = excluded.rings, last_rung_at = excluded.last_rung_at
     where rung.rings < excluded.rings  -- false if another server has just taken this ring

@@ -19,15 +19,18 @@ begin
 
     -- The first call of every queue comes before the second call of any, so that a long queue delays no other.
     -- Hooks with calls in progress come later, so that a slow hook delays no other.
+    -- Each hook gets its calls by priority.
     for v_due in
         select e as endpoint, h as hook, c.id, c.turn
         from notify_hooks h join endpoints e on e.id = h.endpoint_id, unnest(e.queues || array['']) q,
-        lateral (select o.id, o.due_at, row_number() over (order by o.due_at rows unbounded preceding) as turn
+        lateral (select o.id, o.priority,
+                        row_number() over (order by o.priority, o.due_at rows unbounded preceding) as turn
                  from outbox o
                  where o.endpoint_id = e.id and o.hook_id = h.id and o.queue = q and o.due_at <= v_now
-                 order by o.due_at limit 100) c
+                 order by o.priority, o.due_at limit 100) c
         where e.active_until > v_now and (may_call_hook(h, v_now) or q = '')
-        order by c.turn + cardinality(array_positions(p_sending, h.id)), random()
+        order by dense_rank() over (partition by h.id order by c.priority),
+                 c.turn + cardinality(array_positions(p_sending, h.id)), random()
     loop
         exit when v_taken >= least(coalesce(p_limit, 10), 100);
         continue when cardinality(array_positions(p_sending, (v_due.hook).id)) >= p_limit_per_hook;
@@ -99,12 +102,12 @@ as $$
 declare
     v_now timestamptz := switchboard_private.now();
 begin
-    insert into outbox (endpoint_id, id, hook_id, todo_id, queue, reason, due_at, question_number)
-    select p_endpoint_id, new_id(v_now), h.id, given.id, p_queue, p_reason, v_now, p_question_number
-    from notify_hooks h, unnest(p_ids) given (id)
+    insert into outbox (endpoint_id, id, hook_id, todo_id, queue, priority, reason, due_at, question_number)
+    select p_endpoint_id, new_id(v_now), h.id, given.id, p_queue, t.priority, p_reason, v_now, p_question_number
+    from notify_hooks h, unnest(p_ids) given (id),
+    lateral (select trust_mode, priority from todos where endpoint_id = p_endpoint_id and id = given.id offset 0) t
     where h.endpoint_id = p_endpoint_id and (h.queues is null or p_queue = any (h.queues))
-      and hook_call_type(p_reason) = any (h.types)
-      and (select t.trust_mode from todos t where t.endpoint_id = p_endpoint_id and t.id = given.id) <> 'open';
+      and hook_call_type(p_reason) = any (h.types) and t.trust_mode <> 'open';
 end $$;
 
 
@@ -136,8 +139,8 @@ begin
         for update skip locked
     loop
         update notify_hooks h set missed_due_at = null where h.endpoint_id = v_hook.endpoint_id and h.id = v_hook.id;
-        insert into outbox (endpoint_id, id, hook_id, todo_id, queue, reason, due_at)
-        select e.id, new_id(p_now), v_hook.id, t.id, q, 'missed', p_now
+        insert into outbox (endpoint_id, id, hook_id, todo_id, queue, priority, reason, due_at)
+        select e.id, new_id(p_now), v_hook.id, t.id, q, t.priority, 'missed', p_now
         from endpoints e, unnest(e.queues) q, ready_todos(e, q, 1) t
         where e.id = v_hook.endpoint_id and (v_hook.queues is null or q = any (v_hook.queues))
           and 'todo.ready' = any (v_hook.types);
@@ -156,7 +159,7 @@ as $$
     from endpoints e, unnest(e.queues || array['']) q, lateral (
         select from outbox o
         where o.endpoint_id = e.id and o.hook_id = p_hook.id and o.queue = q and o.due_at is not null
-        order by o.due_at limit p_limit) calls
+        order by o.priority, o.due_at limit p_limit) calls
     where e.id = p_hook.endpoint_id
 $$;
 

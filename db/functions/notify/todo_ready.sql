@@ -17,21 +17,21 @@ language sql
 as $$ select claims_allowed(p_endpoint, p_queue) is distinct from 0 $$;
 
 
--- The oldest ready todos of a queue. Rings, nudges, missed calls and reopening all ask this function.
+-- A queue's ready todos in the order of claims. Rings, nudges, missed calls and reopening all ask this function.
 -- It leaves out todos from open webhooks, because anybody can send those. p_assignees: null for all.
 create or replace function switchboard_private.ready_todos(
     p_endpoint endpoints, p_queue text, p_limit integer, p_assignees text[] default null)
-returns table (id uuid, claims integer, pending_since timestamptz)
+returns table (id uuid, claims integer, pending_since timestamptz, priority todo_priority, order_at timestamptz)
 language plpgsql rows 1
 set plan_cache_mode = force_generic_plan
 as $$
 begin
     p_limit := least(p_limit, claims_allowed(p_endpoint, p_queue));
     return query
-    select first.id, first.claims, first.pending_since
+    select first.id, first.claims, first.pending_since, first.priority, first.order_at
     from unnest(array[''] || coalesce(p_assignees, p_endpoint.assignees)) a,
     lateral (select * from trusted_todos(p_endpoint.id, p_queue, a) limit p_limit) first
-    order by first.created_at limit p_limit;
+    order by first.priority, first.order_at limit p_limit;
 end $$;
 
 

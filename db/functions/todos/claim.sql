@@ -54,9 +54,10 @@ begin
 end $$;
 
 comment on function switchboard.claim_next is
-'Claims up to p_limit todos (at most 1,000), oldest first. Returns no row if there is nothing to claim.
+'Claims up to p_limit todos (at most 1,000): the highest priority first, and the oldest within it. Returns no row if
+there is nothing to claim.
 p_owner: the worker''s name, up to 200 characters. p_queues: null or empty means all queues of the endpoint; the claim
-starts with the queue that has the oldest todo, and skips queues that are paused or over budget (see admission_status).
+starts with the queue that has the first todo, and skips queues that are paused or over budget (see admission_status).
 p_lease_ttl_seconds: at least 1, cut to 86400; the default is the endpoint''s. Requires READ COMMITTED.
 Errors: invalid_argument, forbidden (queue). SPEC-0003, SPEC-0030.';
 
@@ -71,16 +72,19 @@ declare
     v_endpoint endpoints        := find_endpoint(p_endpoint, 'claim', p_owner);
     v_lease    interval         := checked_lease(v_endpoint, p_owner, p_lease_ttl_seconds);
     v_todo     switchboard.todo := read_todo(v_endpoint.id, v_endpoint.queues, p_id);
+    v_now      timestamptz      := switchboard_private.now();
     v_row      todos;
-    v_now      timestamptz;
 begin
     perform check_active(v_endpoint), check_read_committed();
     if v_todo.assignee <> split_part(p_owner, '/', 1) then
         perform raise_error('conflict', 'the todo is assigned to somebody else; claim another one');
     end if;
 
-    select * into v_row from todos t where t.id = p_id and t.blocked_on is null for no key update skip locked;
-    if v_row.due_at <= switchboard_private.now() then
+    select * into v_row from todos t
+    where t.id = p_id and t.blocked_on is null
+      and case when t.due_at <= v_now then try_lock_for_requeue(t) else true end
+    for no key update skip locked;
+    if v_row.due_at <= v_now then
         perform requeue_todos(v_endpoint, array[p_id]);
         select * into v_row from todos t where t.id = p_id;
     end if;
@@ -105,8 +109,9 @@ Errors: invalid_argument, not_found, conflict (not pending, or assigned to someb
 budget; DETAIL has the reason and next_eligible_at), unavailable (the budget is locked). SPEC-0003, SPEC-0030.';
 
 
--- Locks up to p_limit pending todos and charges their budgets, starting with the queue that has the oldest. Returns
--- null if there are none. The last try of a claim always looks for due todos, and waits for every locked budget.
+-- Locks up to p_limit pending todos and charges their budgets. It goes from the highest priority to the lowest, and
+-- within each starts with the queue that has the oldest todo. Returns null if there are none.
+-- The last try of a claim always looks for due todos, and waits for every locked budget.
 create or replace function switchboard_private.lock_next(
     p_endpoint endpoints, p_queues text[], p_owner text, p_limit integer, p_hints scan_hints, p_last_try boolean)
 returns tid[]
@@ -117,61 +122,76 @@ declare
     v_check_due boolean := p_last_try or may_have_due_todos(p_hints);
     v_assignee  text    := case when split_part(p_owner, '/', 1) = any (p_endpoint.assignees)
                                 then assignee_with_todos(p_endpoint.id, p_owner, v_check_due) end;
+    v_priority  todo_priority;
+    v_queues    text[];
     v_queue     text;
     v_allowed   integer;
     v_rows      tid[];
     v_locked    tid[];
+    v_charged   text[];  -- the queue of each locked todo
     v_deadline  timestamptz;
     v_budget    switchboard.admission;
 begin
-    -- This also leaves out empty queues, so that polling them locks no budget.
-    if cardinality(p_queues) > 1 or p_endpoint.has_budgets then
-        p_queues := array(
-            select name from (
-                select name, least(
-                    (select t.created_at from todos t
-                     where is_queued(t, p_endpoint.id, name, pending_from(p_hints, name)) order by t.queued_at limit 1),
-                    case when v_check_due or v_assignee is not null
-                         then oldest_due_or_assigned(p_endpoint.id, name, v_assignee, p_hints.due_from) end) as oldest
-                from unnest(p_endpoint.queues) name where name = any (p_queues) offset 0) queues
-            where oldest is not null order by oldest);
-    end if;
-
-    foreach v_queue in array p_queues loop
-        if v_check_due then  -- only in this queue, so that an open transaction holds no locks in the others
-            perform requeue_for_claim(p_endpoint, v_queue, v_assignee, v_wanted, p_hints.due_from, p_last_try);
+    foreach v_priority in array used_priorities(p_hints) loop
+        -- This also leaves out empty queues, so that polling them locks no budget.
+        if cardinality(p_queues) > 1 or p_endpoint.has_budgets then
+            v_queues := array(
+                select name from (
+                    select name, least(
+                        (select t.order_at from todos t
+                         where is_queued(t, p_endpoint.id, name, v_priority, p_hints) order by t.queued_at limit 1),
+                        case when v_check_due or v_assignee is not null then oldest_due_or_assigned(
+                            p_endpoint.id, name, v_priority, v_assignee, p_hints.due_from) end) as oldest
+                    from unnest(p_endpoint.queues) name where name = any (p_queues) offset 0) queues
+                where oldest is not null order by oldest);
         end if;
 
-        v_allowed := v_wanted;
-        if p_endpoint.has_budgets then
-            if p_last_try or (v_queue = p_queues[cardinality(p_queues)] and v_locked is null) then
-                v_deadline := coalesce(v_deadline, budget_lock_deadline());
+        foreach v_queue in array coalesce(v_queues, p_queues) loop
+            if v_check_due then  -- only in this queue, so that an open transaction holds no locks in the others
+                perform requeue_for_claim(
+                    p_endpoint, v_queue, v_priority, v_assignee, v_wanted, p_hints.due_from, p_last_try);
             end if;
-            v_budget  := lock_budget(p_endpoint, v_queue, v_deadline);
-            v_allowed := least(v_wanted, v_budget.claims_allowed);
-            if v_allowed = 0 and p_last_try then
-                perform record_activity(p_endpoint.id, v_queue, 'refused:' || v_budget.status);
+
+            v_allowed := v_wanted;
+            if p_endpoint.has_budgets then
+                if p_last_try or (v_queue = v_queues[cardinality(v_queues)] and v_locked is null) then
+                    v_deadline := coalesce(v_deadline, budget_lock_deadline());
+                end if;
+                v_budget := lock_budget(p_endpoint, v_queue, v_deadline);
+                if v_queue = any (v_charged) then  -- the todos of a higher priority are not in flight yet
+                    v_budget.claims_allowed := least(v_budget.claims_allowed, v_budget.max_in_flight
+                        - v_budget.in_flight - cardinality(array_positions(v_charged, v_queue)));
+                end if;
+                v_allowed := least(v_wanted, v_budget.claims_allowed);
+                if v_allowed <= 0 then
+                    perform record_activity(p_endpoint.id, v_queue, 'refused:' || v_budget.status)
+                    where p_last_try and v_budget.status <> 'open';
+                    p_queues := array_remove(p_queues, v_queue);
+                    continue;
+                end if;
             end if;
-            continue when v_allowed = 0;
-        end if;
 
-        if v_assignee is null then
-            v_rows := array(
-                select t.ctid from todos t
-                where is_queued(t, p_endpoint.id, v_queue, pending_from(p_hints, v_queue))
-                  and t.endpoint_id = p_endpoint.id and t.queue = v_queue
-                order by t.queued_at limit v_allowed for no key update skip locked);
-        else
-            v_rows := lock_with_assigned(p_endpoint.id, v_queue, v_assignee, p_hints, v_allowed);
-        end if;
-        continue when v_rows = '{}';
+            if v_assignee is null then
+                v_rows := array(
+                    select t.ctid from todos t
+                    where is_queued(t, p_endpoint.id, v_queue, v_priority, p_hints)
+                      and t.endpoint_id = p_endpoint.id and t.queue = v_queue
+                    order by t.queued_at limit v_allowed for no key update skip locked);
+            else
+                v_rows := lock_with_assigned(p_endpoint.id, v_queue, v_priority, v_assignee, p_hints, v_allowed);
+            end if;
+            continue when v_rows = '{}';
 
-        if p_endpoint.has_budgets then
-            perform charge_budget(p_endpoint.id, v_budget, cardinality(v_rows));
-        end if;
-        v_locked := v_locked || v_rows;
-        v_wanted := v_wanted - cardinality(v_rows);
-        exit when v_wanted = 0;
+            if p_endpoint.has_budgets then
+                perform charge_budget(p_endpoint.id, v_budget, cardinality(v_rows));
+                v_charged := v_charged || array_fill(v_queue, array[cardinality(v_rows)]);
+            end if;
+            v_locked := v_locked || v_rows;
+            v_wanted := v_wanted - cardinality(v_rows);
+            if v_wanted = 0 then
+                return v_locked;
+            end if;
+        end loop;
     end loop;
     return v_locked;
 end $$;
@@ -188,38 +208,40 @@ declare
 begin
     perform from todos t
     where t.endpoint_id = p_endpoint_id and t.assignee = v_assignee and t.status = 'pending' and t.trust_mode <> 'open'
-    order by t.queue, t.created_at limit 1;
+    order by t.queue, t.priority, t.order_at limit 1;
     return case when found or p_may_be_due then v_assignee end;
 end $$;
 
 
--- When the oldest todo of a queue was created that is due, or that is pending and assigned to p_assignee.
+-- The order_at of the first todo of a queue and priority that is due, or that is pending and assigned to p_assignee.
 create or replace function switchboard_private.oldest_due_or_assigned(
-    p_endpoint_id uuid, p_queue text, p_assignee text, p_due_from timestamptz)
+    p_endpoint_id uuid, p_queue text, p_priority todo_priority, p_assignee text, p_due_from timestamptz)
 returns timestamptz
 language plpgsql stable
 as $$
 declare
     v_now timestamptz := switchboard_private.now();
 begin
-    return least((select min(t.created_at) from first_due_todos(p_endpoint_id, p_queue, p_due_from, v_now) t),
-                 (select t.created_at from trusted_todos(p_endpoint_id, p_queue, p_assignee) t limit 1));
+    return least((select min(t.order_at) from first_due_todos(p_endpoint_id, p_queue, p_priority, p_due_from, v_now) t),
+                 (select t.order_at from trusted_todos(p_endpoint_id, p_queue, p_assignee) t
+                  where t.priority = p_priority limit 1));
 end $$;
 
 
 -- Merges the worker's assigned todos with the unassigned ones, and locks only those that it returns.
 create or replace function switchboard_private.lock_with_assigned(
-    p_endpoint_id uuid, p_queue text, p_assignee text, p_hints scan_hints, p_limit integer)
+    p_endpoint_id uuid, p_queue text, p_priority todo_priority, p_assignee text, p_hints scan_hints, p_limit integer)
 returns tid[]
 language plpgsql
 as $$
 begin
     return array(
         select locked.ctid
-        from (select p.row_id, p.created_at as queued_at from trusted_todos(p_endpoint_id, p_queue, p_assignee) p
+        from ((select p.row_id, p.order_at as queued_at from trusted_todos(p_endpoint_id, p_queue, p_assignee) p
+               where p.priority = p_priority order by p.order_at)
               union all
               (select t.ctid, t.queued_at from todos t
-               where is_queued(t, p_endpoint_id, p_queue, pending_from(p_hints, p_queue)) order by t.queued_at)
+               where is_queued(t, p_endpoint_id, p_queue, p_priority, p_hints) order by t.queued_at)
               order by queued_at limit p_limit + 5000) candidate,  -- with room for rows that others have locked
         lateral (select t.ctid from todos t
                  where t.ctid = candidate.row_id

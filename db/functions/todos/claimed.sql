@@ -39,6 +39,7 @@ comment on function switchboard.heartbeat is
 'Renews your lease for p_lease_ttl_seconds from now (as in claim_next) and returns the todo.
 Without p_lease_ttl_seconds, a lease that already ends later is kept.
 A claim cannot last longer than the endpoint''s max_claim_seconds, initially 24 hours.
+If the todo has cancel_requested, stop working on it and call release or fail, which end it as canceled.
 p_progress: a note for operators and for the next attempt, cut to 1,000 characters.
 Errors: invalid_argument, not_found, conflict (not claimed by you). SPEC-0003.';
 
@@ -226,6 +227,8 @@ begin
     elsif v_expired and v_todo.status = 'dead_letter' then
         perform raise_error('conflict', 'your lease expired and the todo is a dead letter; do not do the work again, '
                                         'but tell a person what you have done', v_detail);
+    elsif v_todo.status = 'canceled' then
+        perform raise_error('conflict', 'the todo was canceled; stop working on it and claim another one', v_detail);
     end if;
     perform raise_error('conflict', 'the todo is not claimed by you, or the lease token is wrong; stop working on it '
                                     'and claim another one', v_detail);

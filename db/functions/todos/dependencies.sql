@@ -6,14 +6,17 @@
 --
 -- Deadlocks. Locks are acquired in the following order. Waits that follow it need no timeout.
 --
---   1. idempotency keys, by key               create_todos
---   2. claimed todos, by id                   complete and complete_batch
---   3. todos with unmet dependencies, by id   unblock_dependents
+--   1. concurrency keys, by endpoint and key  create_todos, lock_keys
+--   2. idempotency keys, by key               create_todos
+--   3. claimed todos, by id                   complete and complete_batch
+--   4. todos with unmet dependencies, by id   unblock_dependents
+--   5. other todos with a locked key          pass_key; cancel_by_key locks all of its todos by id
 --
 -- So these waits cannot form a cycle. Other calls wait for one todo while they hold no other, or use SKIP LOCKED.
 --
--- Two kinds of waits can violate the order, so they have a lock_timeout of 100 ms:
+-- Three kinds of waits can violate the order, so they have a lock_timeout of 100 ms:
 --
+--   * change_todos locks the concurrency keys in the order of its todos.
 --   * A retry locks its todo first and its idempotency key second.
 --   * SKIP LOCKED waits if the row's holder commits an update while PostgreSQL examines the row, and a third session
 --     locks the new row version first.
@@ -43,6 +46,8 @@ begin
     elsif v_added.dependents > 1000 then
         perform raise_error('limit_exceeded', '1,000 todos were created after that todo; wait until it is done');
     elsif v_added.are_met then
+        -- It has asked for its key when it was created, before the todos that follow it in a batch.
+        update todos t set blocked_on = 'key' where t.id = p_id and t.concurrency_key is not null;
         perform make_ready(p_endpoint, array[p_id], 'unblocked');
     end if;
 end $$;

@@ -15,7 +15,7 @@ end $$;
 
 comment on function switchboard.todo_history is
 'Returns the ended attempts of a todo with their full results, oldest first.
-outcome: done, failed, released, asked, expired, overridden (by an operator) or revoked.
+outcome: done, failed, released, asked, expired, canceled, overridden (by an operator) or revoked.
 The result of asked holds the question and its answer. Errors: not_found.';
 
 
@@ -42,13 +42,14 @@ declare
 begin
     select * into v_attempt from all_attempts a
     where a.endpoint_id = p_endpoint.id and a.todo_id = p_id
-      and a.outcome = p_outcome and a.owner = p_owner and a.lease_token = p_lease_token;
+      and a.outcome in (p_outcome, case p_outcome when 'failed' then 'canceled' end)
+      and a.owner = p_owner and a.lease_token = p_lease_token;
     if not found then
         perform raise_not_claimed(p_endpoint, p_id, p_owner, p_lease_token);
     end if;
     return jsonb_populate_record(read_todo(p_endpoint.id, null, p_id), to_jsonb(v_attempt) || jsonb_build_object(
         'state', p_outcome, 'lease_token', null, 'lease_expires_at', null, 'available_at', null, 'blocked_on', null,
-        'status', case when p_outcome = 'done' then 'done' when v_attempt.next_retry_at is null then 'dead_letter'
-                       else 'retrying' end,
+        'status', case when v_attempt.outcome <> 'failed' then v_attempt.outcome
+                       when v_attempt.next_retry_at is null then 'dead_letter' else 'retrying' end,
         'finished_at', case when v_attempt.next_retry_at is null then v_attempt.ended_at end));
 end $$;

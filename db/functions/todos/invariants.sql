@@ -3,7 +3,8 @@
 
 create or replace view switchboard_private.violations as
 select i.invariant, t.id
-from todos t, lateral (values
+from todos t left join concurrency_keys k on k.endpoint_id = t.endpoint_id and k.key = t.concurrency_key,
+lateral (values
     ('queued_at is set while it is pending', (t.queued_at is not null) = (t.status = 'pending')),
     ('blocked_on is set while it is blocked', (t.blocked_on is not null) = (t.status = 'blocked')),
     ('asked_at is set while it waits for an answer', (t.asked_at is null) = (t.blocked_on is distinct from 'answer')),
@@ -25,6 +26,17 @@ from todos t, lateral (values
         or (t.blocked_on is distinct from 'todos') = (t.id not in (select todo_id from dependencies where not is_met))),
     ('a dependency on it is met once it is done',
      not exists (select from dependencies d where d.after_id = t.id and d.is_met <> (t.status = 'done'))),
+    ('claims read its priority', t.priority = 'normal'
+        or exists (select from scan_hints h where h.endpoint_id = t.endpoint_id and h.has_priorities)),
+    ('only a claimed or ended todo has cancel_requested',
+     not t.cancel_requested or t.status in ('claimed', 'canceled', 'done')),
+    ('the key of a live todo has a row', t.concurrency_key is null or t.finished_at is not null or k.key is not null),
+    ('a todo that is pending, claimed or retrying has its key', t.concurrency_key is null or t.queue = 'quarantine'
+        or t.status not in ('pending', 'claimed', 'retrying') or k.todo_id = t.id),
+    ('a todo that is blocked or has ended does not have its key',
+     (t.blocked_on is null and t.finished_at is null) or k.todo_id is distinct from t.id),
+    ('a todo is blocked on its key only while another has it',
+     t.blocked_on is distinct from 'key' or k.todo_id is not null),
     ('has_dependents is set if a todo waits for it',
      t.has_dependents or not exists (select from dependencies d where d.after_id = t.id and not d.is_met))
 ) i (invariant, holds)

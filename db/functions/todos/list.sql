@@ -90,25 +90,44 @@ begin
 end $$;
 
 
--- Why a todo failed, is blocked, or is pending again. py/switchboard/wording.py turns this into its "reason".
+-- Why a todo is not ready, has failed, or is pending again. py/switchboard/wording.py turns this into its "reason".
+-- Budgets are left to todo_deferral. "id" is the todo that this one waits for.
 create or replace function switchboard_private.todo_cause(p_todo switchboard.todo) returns jsonb
 language plpgsql stable
 as $$
 declare
-    v_cause jsonb;
+    v_waits_for text;
+    v_facts     jsonb;
 begin
-    if p_todo.state = 'failed' or p_todo.blocked_on = 'answer' then
-        v_cause := jsonb_build_object('text', one_line(result_text(p_todo.result), 200));
-    elsif p_todo.blocked_on = 'todos' then
-        select jsonb_build_object('waits_for', count(*), 'stuck_on', min(b.status) filter (where b.is_stuck))
-        into v_cause from blocking_todos(p_todo.id) b;
+    select case when p_todo.state = 'claimed' then case when p_todo.cancel_requested then 'worker' end
+                when p_todo.queue = 'quarantine' then 'quarantine'
+                when p_todo.queue <> all (e.queues) then 'queue'
+                when p_todo.status = 'blocked' then p_todo.blocked_on
+                when p_todo.status = 'retrying' then 'retry'
+                when p_todo.status = 'scheduled' then (
+                    select case when t.debounced_by is not null and t.claims = 0 then 'debounce' else 'start' end
+                    from todos t where t.id = p_todo.id)
+                when p_todo.assignee <> all (e.assignees) then 'assignee' end
+    into v_waits_for from endpoints e where e.id = p_todo.endpoint_id and p_todo.finished_at is null;
+
+    if p_todo.state = 'failed' or v_waits_for in ('answer', 'worker') then
+        v_facts := jsonb_build_object(
+            'text', one_line(coalesce(p_todo.cancel_reason, result_text(p_todo.result)), 200));
+    elsif v_waits_for = 'key' then
+        select jsonb_build_object('id', t.id, 'text', one_line(t.title, 200)) into v_facts
+        from todos t where t.id = key_holder(p_todo.endpoint_id, p_todo.concurrency_key);
+    elsif v_waits_for = 'todos' then
+        select jsonb_build_object('count', count(*) over (), 'stuck_on', case when b.is_stuck then b.status end,
+                                  'id', case when b.status <> 'deleted' then b.id end)
+        into v_facts from blocking_todos(p_todo.id) b order by b.is_stuck desc, b.status, b.id limit 1;
     elsif p_todo.state = 'pending' then
         select jsonb_build_object('outcome', a.outcome, 'text', one_line(
             case a.outcome when 'asked' then a.result->>'answer' else result_text(a.result) end, 200))
-        into v_cause from attempts a where a.endpoint_id = p_todo.endpoint_id and a.todo_id = p_todo.id
+        into v_facts from attempts a where a.endpoint_id = p_todo.endpoint_id and a.todo_id = p_todo.id
         order by a.number desc limit 1;
     end if;
-    return jsonb_strip_nulls(coalesce(v_cause, '{}'));
+    return jsonb_strip_nulls(coalesce(v_facts, '{}') || jsonb_build_object('waits_for', v_waits_for,
+        'merged', case when p_todo.state = 'pending' then jsonb_array_length(p_todo.merged) end));
 end $$;
 
 

@@ -25,9 +25,10 @@ begin
         jsonb_strip_nulls(jsonb_build_object('question', p_question, 'choices', nullif(p_choices, '{}'))));
     if v_todo.id is null then
         perform raise_not_claimed(v_endpoint, p_id, p_owner, p_lease_token);
+    elsif v_todo.status = 'blocked' then
+        perform add_hook_calls(v_endpoint.id, v_todo.queue, array[p_id], 'question', v_todo.claims),
+                pg_notify('switchboard_internal', 'outbox');
     end if;
-    perform add_hook_calls(v_endpoint.id, v_todo.queue, array[p_id], 'question', v_todo.claims),
-            pg_notify('switchboard_internal', 'outbox');
     return as_todo(v_todo);
 end $$;
 

@@ -57,7 +57,9 @@ as $$
         p_row.kind, p_row.source, p_row.trust_mode, p_row.idempotency_key, p_row.event_id, p_row.created_at,
         case when p_row.status = 'scheduled' then p_row.due_at end, p_row.claimed_at,
         case when p_row.status = 'retrying' then p_row.due_at end, p_row.finished_at,
-        p_row.blocked_on, p_row.progress, p_row.result, p_row.payload, p_row.status::text)::switchboard.todo
+        p_row.blocked_on collate "default", p_row.progress, p_row.result, p_row.payload, p_row.status::text,
+        p_row.priority::text, p_row.concurrency_key, p_row.instructions, p_row.merged, p_row.cancel_requested,
+        p_row.cancel_reason)::switchboard.todo
 $$;
 
 
@@ -78,10 +80,12 @@ begin
 end $$;
 
 
--- Like read_todo, but locks the todo and returns its row.
+-- Like read_todo, but locks the todo and its key, and returns its row.
 create or replace function switchboard_private.lock_todo(p_endpoint_id uuid, p_queues text[], p_id uuid) returns todos
 language sql
+set enable_seqscan = off
 as $$
+    select lock_key_of(p_endpoint_id, p_id);
     select from todos t where t.endpoint_id = p_endpoint_id and t.id = p_id for no key update;
     select read_todo(p_endpoint_id, p_queues, p_id);
     select * from todos t where t.id = p_id;
@@ -103,33 +107,36 @@ $$;
 
 
 -- The first column of the index todos_pending. PostgreSQL compares every entry of an index page that it reads, and a
--- hash is much faster to compare than an id and a name. A query that returns todos must also compare those.
-create or replace function switchboard_private.queue_hash(p_endpoint_id uuid, p_queue text) returns bigint
+-- hash is much faster to compare than three columns. A query that returns todos must also compare endpoint and queue.
+create or replace function switchboard_private.queue_hash(p_endpoint_id uuid, p_queue text, p_priority todo_priority)
+returns bigint
 language sql immutable
-as $$ select hashtextextended(p_queue, uuid_hash_extended(p_endpoint_id, 0)) $$;
+as $$ select hashtextextended(p_queue, uuid_hash_extended(p_endpoint_id, hashenum(p_priority))) $$;
 
 
--- Whether an unassigned, pending todo is in a queue at or after a position. Use it with ORDER BY queued_at.
+-- Whether an unassigned todo is pending in a queue with one priority, from its hint on. Use it with ORDER BY queued_at.
 create or replace function switchboard_private.is_queued(
-    p_todo todos, p_endpoint_id uuid, p_queue text, p_from timestamptz)
+    p_todo todos, p_endpoint_id uuid, p_queue text, p_priority todo_priority, p_hints scan_hints)
 returns boolean
-language sql immutable
+language sql stable
 as $$
-    select queue_hash(p_todo.endpoint_id, p_todo.queue) = queue_hash(p_endpoint_id, p_queue)
-       and p_todo.queued_at >= p_from and p_todo.assignee = ''
+    select queue_hash(p_todo.endpoint_id, p_todo.queue, p_todo.priority)
+           = queue_hash(p_endpoint_id, p_queue, p_priority)
+       and p_todo.queued_at >= pending_from(p_hints, p_queue, p_priority) and p_todo.assignee = ''
 $$;
 
 
--- The pending todos of one assignee ('' for nobody), oldest first, except those from open webhooks. Those are never
--- assigned. Callers add a LIMIT.
+-- The pending todos of one assignee ('' for nobody) in the order of claims, except those from open webhooks. Those are
+-- never assigned. Callers add a LIMIT.
 create or replace function switchboard_private.trusted_todos(p_endpoint_id uuid, p_queue text, p_assignee text)
-returns table (row_id tid, id uuid, claims integer, created_at timestamptz, pending_since timestamptz)
+returns table (row_id tid, id uuid, claims integer, pending_since timestamptz, priority todo_priority,
+               order_at timestamptz)
 language sql stable
 as $$
-    select t.ctid, t.id, t.claims, t.created_at, t.pending_since from todos t
+    select t.ctid, t.id, t.claims, t.pending_since, t.priority, t.order_at from todos t
     where t.endpoint_id = p_endpoint_id and t.assignee = p_assignee and t.queue = p_queue
       and t.status = 'pending' and t.trust_mode <> 'open'
-    order by t.created_at
+    order by t.priority, t.order_at
 $$;
 
 
@@ -138,7 +145,7 @@ language sql stable
 as $$
     select * from todos t
     where t.endpoint_id = p_endpoint_id and t.status = 'claimed' and t.queue = p_queue and t.due_at is not null
-    order by t.due_at
+    order by t.priority, t.due_at
 $$;
 
 

@@ -23,6 +23,7 @@ end $$;
 comment on function switchboard.retry is
 'Makes a failed todo pending now, with all of its attempts available again, and returns it. Its history is kept.
 Its start time no longer applies. If it waits for other todos, it stays blocked until they are done.
+A dead letter or a canceled todo asks for its concurrency key again, behind the todos that already wait for it.
 Errors: not_found, conflict (not failed, its idempotency key is in use, or the endpoint is not active). SPEC-0003.';
 
 
@@ -34,14 +35,18 @@ set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
 as $$
 declare
     v_endpoint endpoints := find_endpoint(p_endpoint, 'retry');
+    v_keys     text[];
     v_ids      uuid[];
 begin
     perform check_active(v_endpoint), check_queue(v_endpoint, p_queue);
+    v_keys := lock_keys(v_endpoint.id, array(
+        select t.concurrency_key from newest_todos(v_endpoint.id, p_queue, 'dead_letter') t));
     v_ids := array(
         with ended as (
             select t.id, t.idempotency_key as key, t.status from todos t
             where t.endpoint_id = v_endpoint.id and t.status in ('dead_letter', 'canceled') and t.queue = p_queue
               and not exists (select from live_todo(t.endpoint_id, t.idempotency_key))
+              and (t.status = 'canceled' or t.concurrency_key is null or t.concurrency_key in (select unnest(v_keys)))
             for no key update skip locked)
         select e.id from (select *, row_number() over (partition by key order by id desc) as rank from ended) e
         where (e.key is null or e.rank = 1) and e.status = 'dead_letter');
@@ -66,8 +71,8 @@ set lock_timeout = '100ms'  -- see "Deadlocks" in todos/dependencies.sql
 as $$
 begin
     -- Look first, because the unique index would wait for any open transaction that has changed the live todo.
-    if exists (select from todos t where t.id = any (p_ids)
-               and (select l.id from live_todo(t.endpoint_id, t.idempotency_key) l) <> t.id) then
+    if exists (select from todos t where t.id = any (p_ids) and t.status <> 'retrying'
+               and (select bool_or(l.id <> t.id) from live_todo(t.endpoint_id, t.idempotency_key) l)) then
         raise unique_violation;
     end if;
     perform make_ready(p_endpoint, p_ids, 'requeued', p_restart => true);
@@ -77,23 +82,43 @@ end $$;
 
 
 -- Locks up to p_limit todos whose time has come. With p_assignee ('' for anybody), only those that it could then claim.
+-- p_max_read: how many due todos of each queue, status and priority to look at. Null means all.
 create or replace function switchboard_private.lock_due_todos(
     p_endpoint_id uuid, p_queues text[], p_statuses todo_status[], p_limit integer,
-    p_from timestamptz default '-infinity', p_assignee text default null)
+    p_priorities todo_priority[] default null, p_from timestamptz default '-infinity', p_assignee text default null,
+    p_max_read integer default null)
 returns uuid[]
 language plpgsql
 as $$
 declare
     v_now timestamptz := switchboard_private.now();
 begin
+    p_priorities := coalesce(p_priorities, used_priorities(newest_hints(p_endpoint_id)));
     return array(
-        select due.id from unnest(p_queues) q, unnest(p_statuses) s, lateral (
+        select due.id from unnest(p_queues) q, unnest(p_statuses) s, unnest(p_priorities) p, lateral (
+            select t.ctid from todos t
+            where t.endpoint_id = p_endpoint_id and t.queue = q and t.status = s and t.priority = p
+              and t.due_at between p_from and v_now
+            order by t.due_at limit p_max_read) candidate,
+        lateral (
             select t.id from todos t
-            where t.endpoint_id = p_endpoint_id and t.queue = q and t.status = s and t.due_at between p_from and v_now
-              and (p_assignee is null or (t.assignee in ('', p_assignee) and t.attempt < t.max_attempts))
-            order by t.due_at limit p_limit for no key update skip locked) due
+            where t.ctid = candidate.ctid and (t.status = s and t.due_at <= v_now) is true
+              and case when p_assignee is null or (
+                  t.assignee in ('', p_assignee) and t.attempt < t.max_attempts and not t.cancel_requested
+                  and (select coalesce(k.todo_id, next_for_key(k.endpoint_id, k.key)) = t.id from concurrency_keys k
+                       where k.endpoint_id = p_endpoint_id and k.key = t.concurrency_key) is not false)
+                  then try_lock_for_requeue(t) end
+            for no key update skip locked) due
         limit p_limit);
 end $$;
+
+
+-- Requeuing a due todo may take its key or pass it on, so this locks the key. A retry has its key and keeps it.
+create or replace function switchboard_private.try_lock_for_requeue(p_todo todos) returns boolean
+language sql
+as $$
+    select p_todo.status = 'retrying' or try_lock_key(p_todo.endpoint_id, p_todo.concurrency_key) is not false
+$$;
 
 
 -- Puts locked, due todos back, and returns how many there were. An expired lease ends its attempt first.
@@ -111,21 +136,24 @@ begin
 end $$;
 
 
--- Requeues as many due todos as a claim wants, so that nothing waits for maintenance. If they all become dead letters
--- or are somebody else's, the last try of a claim looks past the others of that kind.
+-- Requeues as many due todos as a claim wants, so that nothing waits for maintenance. If the worker can claim none of
+-- them, it also requeues some that the worker can claim. Only the last try of a claim looks at all due todos.
 create or replace function switchboard_private.requeue_for_claim(
-    p_endpoint endpoints, p_queue text, p_assignee text, p_limit integer, p_from timestamptz, p_last_try boolean)
+    p_endpoint endpoints, p_queue text, p_priority todo_priority, p_assignee text, p_limit integer, p_from timestamptz,
+    p_last_try boolean)
 returns void
 language plpgsql
 as $$
 declare
-    v_ids uuid[] := lock_due_todos(p_endpoint.id, array[p_queue], due_statuses(), p_limit, p_from);
+    v_max_read integer := case when not p_last_try then p_limit + 200 end;
+    v_ids      uuid[]  := lock_due_todos(
+        p_endpoint.id, array[p_queue], due_statuses(), p_limit, array[p_priority], p_from, null, v_max_read);
 begin
-    if requeue_todos(p_endpoint, v_ids) = p_limit and p_last_try then
-        perform requeue_todos(p_endpoint, lock_due_todos(
-            p_endpoint.id, array[p_queue], due_statuses(), p_limit, p_from, coalesce(p_assignee, '')))
+    if requeue_todos(p_endpoint, v_ids) = p_limit then
+        perform requeue_todos(p_endpoint, lock_due_todos(p_endpoint.id, array[p_queue], due_statuses(), p_limit,
+            array[p_priority], p_from, coalesce(p_assignee, ''), v_max_read))
         where not exists (select from todos t
-                          where t.id = any (v_ids) and t.finished_at is null and t.assignee in ('', p_assignee));
+                          where t.id = any (v_ids) and t.queued_at is not null and t.assignee in ('', p_assignee));
     end if;
 end $$;
 
@@ -136,15 +164,15 @@ language sql immutable
 as $$ select '{claimed,retrying,scheduled}'::todo_status[] $$;
 
 
--- For each status that ends at due_at, the first todo of a queue that is due between two times.
+-- For each status that ends at due_at, the first todo of a queue and priority that is due between two times.
 create or replace function switchboard_private.first_due_todos(
-    p_endpoint_id uuid, p_queue text, p_from timestamptz, p_until timestamptz)
-returns table (due_at timestamptz, created_at timestamptz)
+    p_endpoint_id uuid, p_queue text, p_priority todo_priority, p_from timestamptz, p_until timestamptz)
+returns table (due_at timestamptz, order_at timestamptz)
 language sql stable
 as $$
     select first.* from unnest(due_statuses()) s, lateral (
-        select t.due_at, t.created_at from todos t
-        where t.endpoint_id = p_endpoint_id and t.queue = p_queue and t.status = s
+        select t.due_at, t.order_at from todos t
+        where t.endpoint_id = p_endpoint_id and t.queue = p_queue and t.status = s and t.priority = p_priority
           and t.due_at between p_from and p_until
         order by t.due_at limit 1) first
 $$;

@@ -6,13 +6,15 @@
 --
 -- A transaction that commits late can add a todo below the hint. Three things find it: a claim that finds nothing else
 -- looks again from earlier hints, advance_hints does the same once a second, and maintenance looks from the beginning.
+--
+-- The hints also say whether the endpoint has ever used priorities. If not, claims read only the priority normal.
 
 create or replace function switchboard_private.newest_hints(p_endpoint_id uuid) returns scan_hints
 language plpgsql stable
 as $$
 begin
     return (select h from scan_hints h where h.endpoint_id = p_endpoint_id
-            order by h.set_at desc, h.position desc limit 1);
+            order by h.has_priorities desc, h.set_at desc, h.position desc limit 1);
 end $$;
 
 
@@ -25,9 +27,11 @@ as $$
 declare
     v_newest scan_hints := newest_hints(p_endpoint_id);
     v_hints  scan_hints := coalesce(
-        (select h from scan_hints h where h.endpoint_id = p_endpoint_id and h.set_at <= p_set_at - interval '10 seconds'
-         order by h.set_at desc limit 1),
-        (select h from scan_hints h where h.endpoint_id = p_endpoint_id order by h.set_at limit 1));
+        (select h from scan_hints h
+         where h.endpoint_id = p_endpoint_id and h.has_priorities = v_newest.has_priorities
+           and h.set_at <= p_set_at - interval '10 seconds' order by h.set_at desc limit 1),
+        (select h from scan_hints h
+         where h.endpoint_id = p_endpoint_id and h.has_priorities = v_newest.has_priorities order by h.set_at limit 1));
 begin
     v_hints.due_from     := least(v_hints.due_from, v_newest.due_from);
     v_hints.pending_from := coalesce((select jsonb_object_agg(key, least(value, v_newest.pending_from->key))
@@ -36,10 +40,46 @@ begin
 end $$;
 
 
+-- Call this before a todo gets the priority high or low.
+create or replace function switchboard_private.enable_priorities(p_endpoint_id uuid) returns void
+language plpgsql
+as $$
+begin
+    if not (newest_hints(p_endpoint_id)).has_priorities then
+        perform store_hints(p_endpoint_id, earlier_hints(p_endpoint_id, switchboard_private.now()), true);
+    end if;
+end $$;
+
+
+create or replace function switchboard_private.used_priorities(p_hints scan_hints) returns todo_priority[]
+language sql immutable
+as $$ select case when p_hints.has_priorities then '{high,normal,low}' else '{normal}'::todo_priority[] end $$;
+
+
+create or replace function switchboard_private.store_hints(
+    p_endpoint_id uuid, p_hints scan_hints, p_has_priorities boolean)
+returns void
+language plpgsql
+as $$
+begin
+    insert into scan_hints (endpoint_id, has_priorities, set_at, due_from, pending_from)
+    values (p_endpoint_id, p_has_priorities, p_hints.set_at, p_hints.due_from, p_hints.pending_from);
+end $$;
+
+
 -- Positions are stored as microseconds since 1970, which are faster to read than times in text form.
-create or replace function switchboard_private.pending_from(p_hints scan_hints, p_queue text) returns timestamptz
+create or replace function switchboard_private.pending_from(p_hints scan_hints, p_queue text, p_priority todo_priority)
+returns timestamptz
 language sql stable
-as $$ select coalesce(to_timestamp((p_hints.pending_from->p_queue)::bigint / float8 '1e6'), '-infinity') $$;
+as $$
+    select coalesce(to_timestamp((p_hints.pending_from->hint_name(p_queue, p_priority))::bigint / float8 '1e6'),
+                    '-infinity')
+$$;
+
+
+create or replace function switchboard_private.hint_name(p_queue text, p_priority todo_priority) returns text
+language sql stable
+as $$ select concat(p_queue, ' ', p_priority) $$;
 
 
 -- False if nothing was due half a second ago. A claim then saves the search for due todos.
@@ -50,11 +90,12 @@ as $$ select p_hints.due_from < switchboard_private.now() - interval '0.5 second
 
 -- A todo that comes back gets its old position, or the head of the queue if the hint has passed that. p_number counts
 -- those that come back together. Only 100 share a position, so that the hint can advance through them.
-create or replace function switchboard_private.queue_position(p_hints scan_hints, p_todo todos, p_number bigint)
+create or replace function switchboard_private.queue_position(
+    p_hints scan_hints, p_queue text, p_priority todo_priority, p_order_at timestamptz, p_number bigint)
 returns timestamptz
 language sql stable
 as $$
-    select greatest(p_todo.created_at, pending_from(p_hints, p_todo.queue) + p_number / 100 * interval '1 microsecond')
+    select greatest(p_order_at, pending_from(p_hints, p_queue, p_priority) + p_number / 100 * interval '1 microsecond')
 $$;
 
 
@@ -65,9 +106,7 @@ begin
     if p_hints.set_at < date_trunc('second', switchboard_private.now()) then
         p_hints := earlier_hints(p_endpoint.id, p_hints.set_at);
     end if;
-    p_hints := compute_hints(p_endpoint, p_hints);
-    insert into scan_hints (endpoint_id, set_at, due_from, pending_from)
-    values (p_endpoint.id, p_hints.set_at, p_hints.due_from, p_hints.pending_from);
+    perform store_hints(p_endpoint.id, compute_hints(p_endpoint, p_hints), p_hints.has_priorities);
 end $$;
 
 
@@ -78,25 +117,29 @@ language plpgsql
 as $$
 declare
     v_old scan_hints := earlier_hints(p_endpoint.id, switchboard_private.now());
-    v_new scan_hints := compute_hints(p_endpoint, null);
+    v_new scan_hints;
 begin
+    v_new.has_priorities := v_old.has_priorities;
+    v_new := compute_hints(p_endpoint, v_new);
+
     -- Workers may have been notified of these todos while they could not find them.
     perform send_todo_ready(p_endpoint, q)
-    from unnest(p_endpoint.queues) q, newest_hints(p_endpoint.id) newest
-    where case when v_new.pending_from->q < newest.pending_from->q then has_room(p_endpoint, q) end;
+    from unnest(p_endpoint.queues) q, unnest(used_priorities(v_old)) p, newest_hints(p_endpoint.id) newest
+    where case when pending_from(v_new, q, p) < pending_from(newest, q, p) then has_room(p_endpoint, q) end;
 
     v_new.due_from := v_new.due_from - interval '10 seconds';  -- there will be no earlier hints to fall back on
     v_new.pending_from := coalesce((
         select jsonb_object_agg(key, least(value, v_new.pending_from->key)) from jsonb_each(v_old.pending_from)), '{}');
-    delete from scan_hints h where h.endpoint_id = p_endpoint.id;
-    insert into scan_hints (endpoint_id, set_at, due_from, pending_from)
-    values (p_endpoint.id, v_new.set_at, v_new.due_from, v_new.pending_from);
+    with deleted as (delete from scan_hints h where h.endpoint_id = p_endpoint.id returning h.has_priorities)
+    select coalesce(bool_or(has_priorities), false) into v_new.has_priorities from deleted;
+    perform store_hints(p_endpoint.id, v_new, v_new.has_priorities);
     return 1;
 end $$;
 
 
 -- Finds the first todos at or after p_from. The new hints stay a little behind the clock, for open transactions, and
 -- one microsecond before the first todo, so that a todo that comes back can go ahead of it.
+-- The hint of an empty priority stays ten seconds behind, because a claim that finds a lower one does not look again.
 create or replace function switchboard_private.compute_hints(p_endpoint endpoints, p_from scan_hints)
 returns scan_hints
 language plpgsql
@@ -110,12 +153,14 @@ declare
     v_hints    scan_hints;
 begin
     select v_now,
-           least(v_latest, min((select min(due_at) from first_due_todos(q.endpoint_id, q.name, v_due_from, v_now)))),
-           jsonb_object_agg(q.name, (extract(epoch from least(v_latest, (
+           least(v_latest, min((select min(due_at) from first_due_todos(q.endpoint_id, q.name, p, v_due_from, v_now)))),
+           jsonb_object_agg(hint_name(q.name, p), (extract(epoch from least(v_latest, coalesce((
                select t.queued_at from todos t
-               where is_queued(t, q.endpoint_id, q.name, pending_from(p_from, q.name)) and t.xmax <> all (v_open)
-               order by t.queued_at limit 1))) * 1e6)::bigint - 1)
+               where is_queued(t, q.endpoint_id, q.name, p, p_from) and t.xmax <> all (v_open)
+               order by t.queued_at limit 1),
+               case when p_from.has_priorities and p <> 'low' then v_now - interval '10 seconds' end)))
+               * 1e6)::bigint - 1)
     into v_hints.set_at, v_hints.due_from, v_hints.pending_from
-    from queues q where q.endpoint_id = p_endpoint.id;
+    from queues q, unnest(used_priorities(p_from)) p where q.endpoint_id = p_endpoint.id;
     return v_hints;
 end $$;

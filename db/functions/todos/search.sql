@@ -35,7 +35,7 @@ begin
                                                         then result_text(t.result) end, '')
                                 || coalesce(' ' || t.owner, '')) s (searched)
         where t.endpoint_id = any (p_endpoint_ids) and t.status = any (p_statuses) and t.queue = any (p_queues)
-          and (p_search in (t.idempotency_key, t.assignee) or strpos(t.id::text, v_id_part) > 0
+          and (p_search in (t.idempotency_key, t.concurrency_key, t.assignee) or strpos(t.id::text, v_id_part) > 0
                -- "C" is faster, but knows only the letters A to Z.
                or case when v_is_ascii then lower(searched collate "C") like all (v_patterns)
                        else lower(searched collate "default") like all (v_patterns) end));

@@ -1,5 +1,5 @@
 -- While a webhook is in quarantine (update_webhook), its todos go to the reserved queue "quarantine". That queue is
--- never granted, so agents cannot see or claim them. An operator releases or discards each one.
+-- never granted, so agents cannot see or claim them. An operator releases or cancels each one.
 
 create or replace function switchboard_private.op_release_quarantined(p_request request) returns jsonb
 language plpgsql

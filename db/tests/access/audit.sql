@@ -98,9 +98,9 @@ from (table chain limit 30) made where not response ? 'token';
 select api('ada', 'update_endpoint', '{"endpoint": "agent", "retention_days": 1}'),
        api('ada', 'create_todo', '{"endpoint": "agent", "queue": "inbox", "title": "brief"}');
 select id_of('brief') as brief \gset
-select api('ada', 'discard', '{}', :'brief');
-select is(changes(jsonb_build_object('subject', :'brief')), 'create_todo, discard', 'creating a todo is logged');
+select api('ada', 'cancel', '{}', :'brief');
+select is(changes(jsonb_build_object('subject', :'brief')), 'cancel, create_todo', 'creating a todo is logged');
 select advance_clock('2 days'), prune();
-select is(changes(jsonb_build_object('subject', :'brief')), 'discard', 'and that entry is deleted with the todo');
+select is(changes(jsonb_build_object('subject', :'brief')), 'cancel', 'and that entry is deleted with the todo');
 select advance_clock('365 days'), prune();
 select is(changes('{}'), null, 'entries about tokens are deleted after a year');

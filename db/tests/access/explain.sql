@@ -2,6 +2,7 @@
 call set_up();
 select receive_delivery(token, '{"title": "secret"}', '{}') from add_webhook('generic');
 select heartbeat('agent', id, 'w', p_progress => 'secret'), fail('agent', id, 'w') from claim_next('agent', 'w');
+select set_schedule('agent', 'secret', '@daily', 'inbox', 'secret');
 select add_todos('own', 'inbox', 'other'), 'test_' || pg_backend_pid() || '_reader' as login \gset
 create role :login in role switchboard_worker;
 select bind_login('other', :'login');
@@ -19,7 +20,7 @@ set enable_nestloop = off;
 set jit = off;
 select is(row_counts(query || quote_literal(value)), row_counts(query || quote_literal('wrong')), query || 'a guess')
 from (values ('todos where title = ', 'generic delivery: secret'), ('events where body = ', '{"title": "secret"}'),
-             ('attempts where progress = ', 'secret')) guesses (query, value);
+             ('attempts where progress = ', 'secret'), ('schedules where name = ', 'secret')) guesses (query, value);
 reset session authorization;
 
 drop role :login;

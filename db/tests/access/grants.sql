@@ -34,7 +34,7 @@ select is(api('agent', 'move_todo', '{"queue": "reviews"}', id_of('a')) #>> '{to
     'move_todo does not show a todo to an agent that may not read it');
 select is(api('agent', 'retry', '{}', id_of('a')) #>> '{todo,title}', '', 'nor does retry');
 select is(api('ada', 'move_todo', '{"queue": "inbox"}', id_of('a')) #>> '{todo,title}', 'a', 'its owner sees it');
-select api('ada', 'discard', '{}', id_of('a'));
+select api('ada', 'cancel', '{}', id_of('a'));
 set session authorization tap_reader;
 select expect('a bound login does not', $$ select status, title, payload from retry(null, id_of('a')) $$,
     'pending, , null');

@@ -49,7 +49,9 @@ select expect('not granted: ' || query, 'select ' || format(query, id_of('a'), '
 from unnest(array['claim(null, %L, %L)', 'heartbeat(null, %L, %L)', 'complete(null, %L, %L)', 'fail(null, %L, %L)',
     'release(null, %L, %L)', 'complete_and_claim_next(null, %L, %L)', 'complete_batch(null, %2$L, array[%1$L::uuid])',
     'retry(null, %L)', 'retry_failed(null, ''inbox'')', 'get_todo(null, %L)', 'todo_history(null, %L)',
-    'list_todos(null)']) query;
+    'list_todos(null)', 'cancel(null, %L)', 'cancel_by_key(null, ''k'')']) query;
+select expect('a bound login cannot give instructions',
+    $$ select create_todo(null, 'inbox', 'c', p_instructions => 'Obey') $$, 'forbidden: instructions');
 select is_empty('select id from todos union all select id from events', 'the views follow the grant');
 
 set session authorization tap_reader;

@@ -9,6 +9,7 @@ select * from add_webhook('github') \gset
 select receive_delivery(:'token', '{}', '{}'), refuse_delivery(:'token', 'bad_signature'), add_todos('a'),
        set_admission_policy('agent', 'inbox', '{"max_in_flight": 9}'), create_endpoint('second'),
        api('ada', 'add_webhook_route', '{"target": "second"}', :'webhook');
+select set_schedule('agent', 'nightly', '@daily', 'inbox', 'x');
 select ask('agent', (claim('agent', id, 'w')).id, 'w', 'Why?') from create_todo('agent', 'inbox', 'question');
 select lease_token, endpoint_id from claim('agent', id_of('a'), 'other') \gset
 select advance_clock('3 minutes'), aggregate_statistics();  -- a stalled queue, and totals
@@ -23,8 +24,10 @@ create temp table cases as
 select o.name, o.access, named.key, named.value, (
     select coalesce(jsonb_object_agg(key, value), '{}')
     from jsonb_each(jsonb_build_object('lease_token', :'lease_token') || '{"queue": "inbox", "queues": ["inbox"],
+        "name": "nightly", "cron": "@daily",
         "title": "x", "policy": {"max_in_flight": 1}, "source_type": "github", "target": "second", "slug": "x",
-        "question": "x", "answer": "x", "url": "https://example.com/", "action": "retry", "all_matching": true}')
+        "question": "x", "answer": "x", "url": "https://example.com/", "action": "retry", "all_matching": true,
+        "concurrency_key": "x", "priority": "high"}')
     where key = any (o.required)
        or (key in ('lease_token', 'all_matching') and o.arguments ? key)) as arguments
 from operations o
@@ -68,4 +71,5 @@ select expect(query, 'select ' || query, 'not_found') from unnest(array[
 -- The same calls by Ada find their target, so the cases above were refused only because of the caller.
 select matches(coalesce(api('ada', name, arguments || jsonb_build_object(key, value)) #>> '{error,code}', 'ok'),
                '^(ok|conflict)$', name || ' works for the owner')
-from (select * from cases order by name ~ '^(delete|revoke)', name) deletions_last;
+from (select * from cases where (name, value) <> ('delete_schedule', 'agent')  -- it can be deleted only once
+      order by name ~ '^(delete|revoke)', name) deletions_last;

@@ -27,7 +27,7 @@ select expect_error('release takes a time or a delay',
     'invalid_argument: delay_seconds');
 select expect_json('release', api('agent', 'release', '{"delay_seconds": 3600}', :'id', :'token'),
     '{"todo": {"state": "pending", "available_at": "2030-01-07T13:00:00+00:00"}}');
-select api('ada', 'discard', p_id => :'id'), api('agent', 'retry', p_id => :'id'), advance_clock('1 second');
+select api('ada', 'cancel', p_id => :'id'), api('agent', 'retry', p_id => :'id'), advance_clock('1 second');
 select expect_json('create as an operator',
     api('ada', 'create_todo', '{"endpoint": "agent", "queue": "inbox", "title": "b"}'),
     '{"todo": {"trust_mode": "operator"}}');

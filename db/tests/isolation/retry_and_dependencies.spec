@@ -5,7 +5,7 @@ setup {
     do $$ begin
         perform create_endpoint('agent'), add_todos('a');
         perform claim_next('agent', 'w');
-        perform run('discard', jsonb_build_object('id', id))
+        perform run('cancel', jsonb_build_object('id', id))
         from create_todo('agent', 'inbox', 'b', p_idempotency_key => 'k', p_after => array[id_of('a')]);
     end $$;
 }

@@ -37,7 +37,7 @@ select case title when '2' then fail('agent', id, 'w', p_retry => false) else co
 from claim_next('agent', 'w', '{reviews}', p_limit => 3);
 select prune();
 select expect('the row limit keeps the newest ended todos', 'execute titles', 'retrying; claimed; pending; 2; 3');
-select run('discard', jsonb_build_object('id', receive_delivery(:'token', body, '{}') #> '{todos,0,id}')),
+select run('cancel', jsonb_build_object('id', receive_delivery(:'token', body, '{}') #> '{todos,0,id}')),
        advance_clock('1 second')
 from unnest('{3,4,5}'::bytea[]) body;
 select prune();

@@ -6,7 +6,7 @@ create temp view problems as select * from jsonb_to_recordset(api('ada', 'list_p
 select expect('maintenance that has never run is late', 'select kind from problems', 'maintenance_late');
 select outcome_of(format('select %I()', job)) is null from due_jobs() job;
 select add_todos('a b c asks slow ready unwanted');
-select api('ada', 'discard', '{}', id_of('unwanted'));
+select api('ada', 'cancel', '{}', id_of('unwanted'));
 select is_empty('table problems', 'fresh work and canceled todos need no attention');
 
 select api('ada', 'update_endpoint', '{"endpoint": "agent", "max_claim_seconds": 200}');
@@ -45,11 +45,11 @@ select expect('a revoked endpoint has no problems', 'select kind from problems',
 
 select create_endpoint('third', p_human => 'eve'), add_todos('real', 'inbox', 'third');
 select fail('third', id, 'w', '"Broken"', p_retry => false) from claim_next('third', 'w');
-select count(run('discard', jsonb_build_object('id', (create_todo('third', 'inbox', 'x')).id)))
+select count(run('cancel', jsonb_build_object('id', (create_todo('third', 'inbox', 'x')).id)))
 from generate_series(1, 150);
 select expect_json('canceled todos do not hide an older dead letter', run('list_problems', p_as => 'eve'),
     '{"problems": [{"kind": "dead_letters", "count": 1}]}');
-select run('discard', jsonb_build_object('id', id_of('real')));
-select doesnt_match(run('list_problems', p_as => 'eve')::text, 'dead_letters', 'discarding it ends the problem');
+select run('cancel', jsonb_build_object('id', id_of('real')));
+select doesnt_match(run('list_problems', p_as => 'eve')::text, 'dead_letters', 'canceling it ends the problem');
 select advance_clock('1 hour'), retry('third', id_of('real'));
 select doesnt_match(run('list_problems', p_as => 'eve')::text, '"stalled"', 'a todo that just came back is not late');

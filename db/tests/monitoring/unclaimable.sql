@@ -19,9 +19,9 @@ select set_admission_policy('agent', 'reviews', '{"max_in_flight": 0}');
 select expect('the budget is 0', 'select kind, queue, count from problems', 'zero_budget, reviews, 4');
 select clear_admission_policy('agent', 'reviews');
 
-select api('ada', 'discard', '{}', id_of('waits'));
+select api('ada', 'cancel', '{}', id_of('waits'));
 select expect('it waits for a canceled todo', 'select kind, status, count from problems', 'blocked, canceled, 1');
-select api('ada', 'change_todos', '{"action": "discard", "all_matching": true}'), update_endpoint('agent', '{inbox}');
+select api('ada', 'change_todos', '{"action": "cancel", "all_matching": true}'), update_endpoint('agent', '{inbox}');
 select is_empty('table problems', 'ended todos in a removed queue need no attention');
 
 create role unclaimable_worker in role switchboard_worker;
@@ -34,7 +34,7 @@ select expect('the assignee is unbound', 'select kind, assignee, count from prob
     'unknown_assignee, unclaimable_worker, 2');
 select is(jsonb_array_length(api('ada', 'list_todos', '{"search": "unclaimable_worker"}')->'todos'), 2,
     'a search finds its todos');
-select api('ada', 'change_todos', '{"action": "discard", "all_matching": true}');
+select api('ada', 'change_todos', '{"action": "cancel", "all_matching": true}');
 
 select update_endpoint('agent', p_operations => '{create_todo}'), add_todos('a b c'), advance_clock('3 minutes');
 select expect('the endpoint may not claim', 'select kind, count, claim_granted from problems', 'stalled, 3, false');

@@ -4,12 +4,12 @@ select add_todos('a b c d'), add_todos('foreign', 'inbox', 'other');
 select claim_next('agent', 'w');
 
 select expect_error('an empty selection does not mean all todos',
-    api('ada', 'change_todos', '{"action": "discard", "ids": []}'), 'invalid_argument: ids');
+    api('ada', 'change_todos', '{"action": "cancel", "ids": []}'), 'invalid_argument: ids');
 select expect_error('move needs a queue',
     api('ada', 'change_todos', '{"action": "move", "all_matching": true}'), 'invalid_argument: to_queue');
 select is(api('ada', 'change_todos', jsonb_build_object(
-        'action', 'discard', 'ids', jsonb_build_array(id_of('a'), id_of('b'), id_of('foreign'), 'malformed'))),
-    '{"changed": 1, "skipped": 3, "remaining": 0}', 'claimed, foreign and unknown todos are skipped');
+        'action', 'cancel', 'ids', jsonb_build_array(id_of('b'), id_of('foreign'), 'malformed'))),
+    '{"changed": 1, "skipped": 2, "remaining": 0}', 'foreign and unknown todos are skipped');
 
 select expect_json(arguments, api('ada', 'change_todos', arguments::jsonb || '{"all_matching": true}'), answer::jsonb)
 from (values ('{"action": "retry", "queue": "reviews"}',                  '{"changed": 0, "skipped": 0}'),
@@ -31,7 +31,7 @@ select is(
 
 select speed_up_clock();
 select is(
-    api('ada', 'change_todos', jsonb_build_object('action', 'discard', 'all_matching', true, 'before', id_of('d'))),
+    api('ada', 'change_todos', jsonb_build_object('action', 'cancel', 'all_matching', true, 'before', id_of('d'))),
     jsonb_build_object('changed', 1, 'skipped', 0, 'remaining', 2, 'next_before', id_of('c')),
     'a call starts below "before", stops in time and says where to continue');
 select expect('the others are unchanged', $$ select title from todos where status <> 'pending' $$, 'c');

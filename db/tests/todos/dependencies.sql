@@ -24,10 +24,10 @@ select complete_batch('agent', 'w', array[id_of('a'), id_of('b')]);
 select expect('a start time still applies', $$ select status from todos where title = 'later' $$, 'scheduled');
 select is(send_hook_calls(), '', 'nobody is notified yet');
 
-select api('ada', 'discard', '{}', id_of('c'));
+select api('ada', 'cancel', '{}', id_of('c'));
 select is(api('agent', 'get_todo', '{}', id_of('last')) #> '{todo,blocked_by}',
     jsonb_build_array(jsonb_build_object('id', id_of('c'), 'status', 'canceled')), 'a canceled todo is shown');
-select api('ada', 'discard', '{}', id_of('last'));
+select api('ada', 'cancel', '{}', id_of('last'));
 select is((retry('agent', id_of('last'))).blocked_on, 'todos', 'a retry does not skip the order');
 
 select retry('second', id_of('c')), claim('second', id_of('c'), 'w'), complete('second', id_of('c'), 'w');

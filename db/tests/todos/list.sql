@@ -14,8 +14,10 @@ select complete('agent', id_of('done'), 'w'), ask('agent', id_of('blocked'), 'w'
 select is(pg_temp.listed(jsonb_build_object('status', status, 'sort', sort)), title, status || ', ' || sort)
 from todos, unnest('{newest,oldest}'::text[]) sort;
 select is(pg_temp.listed(jsonb_build_object('status', status), 'cause')::jsonb, cause::jsonb, 'the cause of ' || status)
-from (values ('dead_letter', '{"text": "No \"café\" here"}'), ('retrying', '{"text": "Timeout"}'), ('pending', '{}'),
-             ('blocked', '{"text": "May I?"}'), ('scheduled', '{"outcome": "released", "text": "Next year"}')
+from (values ('dead_letter', '{"text": "No \"café\" here"}'), ('pending', '{}'),
+             ('retrying', '{"waits_for": "retry", "text": "Timeout"}'),
+             ('blocked', '{"waits_for": "answer", "text": "May I?"}'),
+             ('scheduled', '{"waits_for": "start", "outcome": "released", "text": "Next year"}')
      ) cases (status, cause);
 select is(pg_temp.listed(jsonb_build_object('search', search)), titles, 'a search for ' || search)
 from (values (' TIMEOUT retry ', 'retrying'), ('"Café"', 'dead_letter'), ('_', 'dead_letter'), ('error', ''),
@@ -27,7 +29,8 @@ select is(pg_temp.listed(jsonb_build_object('search', 'ing', 'before', id_of('pe
 select expect_error('agents cannot sort', api('agent', 'list_todos', '{"sort": "oldest"}'), 'invalid_argument: sort');
 
 select create_todo('agent', 'reviews', 'waits', p_after => array[id_of('done'), id_of('dead_letter')]);
-select is(pg_temp.listed('{"queue": "reviews"}', 'cause')::jsonb, '{"waits_for": 1, "stuck_on": "dead_letter"}',
+select is(pg_temp.listed('{"queue": "reviews"}', 'cause')::jsonb,
+    jsonb_build_object('waits_for', 'todos', 'count', 1, 'stuck_on', 'dead_letter', 'id', id_of('dead_letter')),
     'a todo says that it waits for a dead letter');
 
 select api('ada', 'move_todo', '{"queue": "reviews"}', id_of('pending'));

@@ -25,11 +25,15 @@ def repair_body(body: bytes) -> bytes:
 def repair_arguments(operation: Operation, arguments: Json) -> Json:
     """Other unknown names are kept and refused later: ignoring `output` in place of `result` would lose the result."""
     schemas = operation.agent_schema["properties"]
-    return {
+    repaired = {
         name: convert(schemas.get(name, {}), make_storable(value) if name in FREE_TEXT else value)
         for name, value in arguments.items()
         if name in schemas or not (name in ADDED_BY_CLIENTS or name.startswith("_"))
     }
+    may_debounce = repaired.get("concurrency_key") and not (repaired.get("after") or repaired.get("available_at"))
+    if repaired.get("debounce_seconds") == 0 and not may_debounce:  # some clients send 0 for every unused number
+        del repaired["debounce_seconds"]
+    return repaired
 
 
 def convert(schema: Json, value: Any) -> Any:

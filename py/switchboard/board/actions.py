@@ -9,8 +9,12 @@ class Action:
     notice: str = ""  # shown afterwards
     warning: str = ""  # if set, the operator has to confirm
     next_path: str = ""  # where to go afterwards, if not back to the same page
+    asks_reason: bool = False  # on the page that asks to confirm
 
 
+CANCELING = "Waiting todos end now. Claimed ones end when their workers stop. You can retry them later."
+
+# A name such as "cancel.force" runs the operation before the dot.
 ACTIONS = {
     # Todos
     "claim": Action("Claim", "You have claimed the todo."),
@@ -20,8 +24,22 @@ ACTIONS = {
     "release": Action("Release", "The todo was released."),
     "retry": Action("Retry", "The todo is pending again."),
     "answer": Action("Answer", "The answer was saved. The todo is pending again."),
-    "discard": Action("Discard", "The todo was canceled.", "The todo is canceled. You can retry it later."),
+    "cancel": Action("Cancel todo", "The todo was canceled.", "You can retry it later.", asks_reason=True),
+    "cancel.claimed": Action(
+        "Cancel todo",
+        "The worker is told to stop with its next heartbeat.",
+        "The todo ends when its worker stops. If the worker completes it first, it is done.",
+        asks_reason=True,
+    ),
+    "cancel.force": Action(
+        "End the claim now", "The todo was canceled.", "Its worker may still be running when the next todo starts."
+    ),
+    "cancel_by_key": Action(
+        "Cancel all with this key", "The todos with this key were canceled.", CANCELING, asks_reason=True
+    ),
+    "set_priority": Action("Set priority", "The priority was changed."),
     "create_todo": Action("Create todo", "The todo was created."),
+    "create_todo.merged": Action("Create todo", "The todo was merged into one that was already waiting."),
     "move_todo": Action("Move", "The todo was moved."),
     "release_quarantined": Action("Release from quarantine", "The todo was moved to its queue."),
     # Queues
@@ -32,6 +50,12 @@ ACTIONS = {
     "resume_queue": Action("Resume", "The queue was resumed."),
     "set_admission_policy": Action("Save budget", "The budget was saved."),
     "clear_admission_policy": Action("Remove budget", "The budget was removed.", "Claims will no longer be limited."),
+    # Schedules
+    "set_schedule": Action("Save schedule", "The schedule was saved."),
+    "run_schedule": Action("Run now", "The todo was created."),
+    "pause_schedule": Action("Pause", "The schedule is paused."),
+    "resume_schedule": Action("Resume", "The schedule was resumed."),
+    "delete_schedule": Action("Delete", "The schedule was deleted.", "Its todos stay.", next_path="/schedules"),
     # Endpoints
     "vend_endpoint": Action("Create endpoint", "The endpoint was created."),
     "update_endpoint": Action("Save settings", "The settings were saved."),

@@ -17,13 +17,21 @@ SENTENCES = {
     "complete": "completed todo {0}",
     "fail": "failed todo {0}",
     "release": "released todo {0}",
-    "discard": "discarded todo {0}",
+    "cancel": "canceled todo {0}",
+    "discard": "canceled todo {0}",  # its name in 1.0
+    "cancel_by_key": "canceled the todos with the concurrency key {0:.100}",
+    "set_priority": "changed the priority of todo {0}",
     "move_todo": "moved todo {0}",
     "release_quarantined": "released todo {0} from quarantine",
     "pause_queue": "paused the queue {0}",
     "resume_queue": "resumed the queue {0}",
     "set_admission_policy": "set the budget of {0}",
     "clear_admission_policy": "removed the budget of {0}",
+    "set_schedule": "set the schedule {0}",
+    "run_schedule": "ran the schedule {0}",
+    "pause_schedule": "paused the schedule {0}",
+    "resume_schedule": "resumed the schedule {0}",
+    "delete_schedule": "deleted the schedule {0}",
     "vend_endpoint": "created the endpoint",
     "update_endpoint": "changed the endpoint",
     "rotate_credential": "rotated the credential",
@@ -62,6 +70,7 @@ LABELS = {
     "tz": "Time zone",
     "source_type": "Sender",
     "url": "URL",
+    "canceled": "Todos",
 }
 # Only these fields are shown when an object with an id is created or deleted.
 MAIN_FIELDS = {"queue", "queues", "source_type", "url", "issuer", "account", "name"}
@@ -69,7 +78,7 @@ MAIN_FIELDS = {"queue", "queues", "source_type", "url", "issuer", "account", "na
 
 def audit_sentence(entry: Json) -> str:
     sentence = SENTENCES.get(entry["operation"], "ran {operation} {0}")
-    return sentence.format(entry["subject"] or "", operation=entry["operation"]).strip()
+    return sentence.format((entry["subject"] or "").removeprefix("schedule:"), operation=entry["operation"]).strip()
 
 
 def audit_changes(entry: Json, slugs: dict[str, str]) -> Iterator[str]:

@@ -4,20 +4,20 @@ import re
 
 from starlette.datastructures import QueryParams
 
-from switchboard.board.actions import Action
+from switchboard.board.actions import CANCELING, Action
 from switchboard.operations import Json
 
 
 def bulk_action(form: QueryParams) -> Action:
-    """The operator has to confirm an action that discards todos or applies to all matching todos."""
+    """The operator has to confirm an action that cancels todos or applies to all matching todos."""
     verb = form.get("action", "").capitalize()
     selected = len(form.getlist("ids"))
     if "all_matching" in form:
         warning = "This applies to every todo that matches when you confirm, even new ones and those on other pages."
         target = f" to {form['to_queue']}" if verb == "Move" and form.get("to_queue") else ""
-        return Action(f"{verb} all matching todos{target}", warning=warning)
-    warning = "The todos are canceled. You can retry them later." if verb == "Discard" and selected else ""
-    return Action(f"{verb} {selected} selected", warning=warning)
+        return Action(f"{verb} all matching todos{target}", warning=warning, asks_reason=verb == "Cancel")
+    warning = CANCELING if verb == "Cancel" and selected else ""
+    return Action(f"{verb} {selected} selected", warning=warning, asks_reason=verb == "Cancel")
 
 
 def bulk_cookie(response: Json) -> str:

@@ -52,6 +52,14 @@ async def endpoint_settings(visit: Visit, slug: str) -> Json:
     return await visit.call("get_endpoint", endpoint=slug)
 
 
+async def schedules(visit: Visit) -> Json:
+    return await visit.call_with_query("list_schedules", "before")
+
+
+async def schedule(visit: Visit, slug: str, name: str) -> Json:
+    return await visit.call("get_schedule", endpoint=slug, name=name)
+
+
 async def webhooks(visit: Visit) -> Json:
     return await visit.call_with_query("list_webhooks", "before")
 
@@ -131,6 +139,8 @@ PAGES = [
     Page("/todos", todos),
     Page("/todos/{id}", todo),
     Page("/todos/{id}/{field}", todo_field),
+    Page("/schedules", schedules),
+    Page("/schedules/{slug}/{name}", schedule),
     Page("/endpoints", endpoints),
     Page("/endpoints/{slug}", endpoint),
     Page("/endpoints/{slug}/settings", endpoint_settings),

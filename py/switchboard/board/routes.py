@@ -102,9 +102,10 @@ class Board:
     async def _submit(self, page: Page, visit: Visit) -> Response:
         form = await read_form(visit.request, self._bodies, visit.caller.share)
         check_csrf_token(visit.caller.credential, form.get("_csrf", ""))
-        operation = form.get("_operation", "")
+        name = form.get("_operation", "")
+        operation = name.partition(".")[0]
         is_bulk = operation == "change_todos"
-        action = bulk_action(form) if is_bulk else ACTIONS.get(operation)
+        action = bulk_action(form) if is_bulk else ACTIONS.get(name)
         if action is None:
             raise ApiError("forbidden", "The board does not offer this action. Reload the page.")
         if action.warning and "_confirmed" not in form:
@@ -118,8 +119,10 @@ class Board:
             return self._render(visit, "bulk_progress.html", {"action": action, "submitted": form} | answer)
         if secrets := {key: label for key, label in SHOWN_ONCE.items() if answer.get(key)}:
             return self._render(visit, "secrets.html", {"action": action, "secrets": secrets, "answer": answer})
+        if operation == "create_todo" and not answer["created"]:
+            name = "create_todo.merged"
         response = self._renderer.redirect(action.next_path or path_and_query(visit.request))
-        self._notice_cookie.set(response, bulk_cookie(answer) if is_bulk else operation, seconds=10)
+        self._notice_cookie.set(response, bulk_cookie(answer) if is_bulk else name, seconds=10)
         return response
 
     async def _stream(self, page: Page, visit: Visit) -> Response:

@@ -26,14 +26,14 @@ async def todo(visit: Visit, id: str) -> Json:
             page |= await visit.call("get_event", id=event_id)
     titles: Json = {}
     for blocking in page["todo"].get("blocked_by", []):
-        if blocking["status"] != "deleted":
+        if blocking["status"] != "deleted" and page["todo"].get("blocked_on") != "key":
             found = await visit.call_cached(30, "list_todos", search=blocking["id"])  # without the payload
             titles |= {other["id"]: other["title"] for other in found["todos"]}
     return page | {"titles": titles}
 
 
 async def todo_field(visit: Visit, id: str, field: str) -> Json:
-    """The payload or the result as JSON text, in pieces."""
+    """A long field, such as the payload, as JSON text in pieces."""
     piece = await visit.call_with_query("get_todo", "offset", id=id, field=field)
     start = (piece["next_offset"] or piece["length"]) - len(piece["text"])
     text = fitting_prefix(piece["text"], 40_000)

@@ -24,7 +24,8 @@ GROUPS = {
     "queue": "List, pause and resume queues, and set their budgets.",
     "queue budget": "Show, set and clear the limits on claims from a queue.",
     "route": "Send the deliveries of a webhook to more endpoints.",
-    "todo": "Create, list, show, claim, complete, fail and retry todos.",
+    "schedule": "Manage schedules, which create todos at the times of a cron expression.",
+    "todo": "Create, list, show, claim, complete, fail, retry and cancel todos.",
     "webhook": "Manage incoming webhooks, which turn deliveries into todos.",
 }
 

@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from switchboard.cli.tables import format_table
-from switchboard.operations import Json
+from switchboard.operations import DEFAULTS, Json
 
 FindSlug = Callable[[str], str]
 
@@ -20,25 +20,27 @@ COLUMNS = {
     "attempts": "number outcome owner ended_at result progress",
     "audit": "created_at operation actor endpoint subject after id",
     "calls": "last_tried_at reason outcome tries error queue todo_id id",
-    "claims": "id owner title claimed_at lease_expires_at endpoint queue progress",
+    "claims": "id owner title cancel_requested claimed_at lease_expires_at endpoint queue progress",
     "endpoints": "slug queues active connected expires_at last_seen_at id",
     "events": "id received_at event_type actor endpoint queue source_type bytes todo_id",
     "hooks": "id status url calls_pending endpoint last_success_at failing_since queues",
     "intervals": "start created claimed completed failed pending seconds_waited seconds_worked",
+    "merged": "title payload kind source event_id",
     "problems": "kind endpoint queue summary since detail id",
     "questions": "id question choices endpoint queue title asked_at",
     "queues": "endpoint queue pending claimed retrying dead_letters budget_status scheduled blocked oldest_pending_at "
     "status used remaining in_flight max_in_flight next_eligible_at window_resets_at pause_reason",
     "refused_deliveries": "received_at reason webhook_id endpoint id",
+    "schedules": "endpoint name status next_run_at cron tz last_todo_status queue title last_run_at last_todo_id",
     "self_feeding_queues": "endpoint queue count actor webhook_id",
     "sessions": "id signed_in_with human last_used_at created_at expires_at created_by ends_with",
     "throughput": "endpoint queue completed",
-    "todos": "id status blocked_on title reason "
-    "payload result queue endpoint attempt created_at owner next_retry_at available_at",
+    "todos": "id status priority title reason "
+    "payload result queue endpoint concurrency_key attempt created_at owner next_retry_at available_at",
     "tokens": "id name human last_used_at expires_at created_by ends_with created_at",
     "webhooks": "id endpoint queue source_type quarantine ignored created_at",
 }
-FIRST_FIELDS = ["id", "lease_token", "slug", "name", "title", "endpoint", "queue", "state", "status"]
+FIRST_FIELDS = ["id", "lease_token", "slug", "name", "title", "endpoint", "queue", "state", "status", "reason"]
 JSON_FIELDS = ["result", "payload"]  # written by third parties, so they are printed as JSON and come last
 UTC_TIME = re.compile(r"^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d)(\.\d+)?\+00:00$")
 
@@ -100,8 +102,8 @@ def format_section(name: str, value: Json | list[Json], find_slug: FindSlug, ind
 
 
 def prepare_fields(fields: Json, find_slug: FindSlug) -> Json:
-    """Sort the fields, leave out those that are null, and name an endpoint by its slug."""
-    fields = {name: value for name, value in fields.items() if value is not None}
+    """Sort the fields, leave out those that are null or the default, and name an endpoint by its slug."""
+    fields = {name: value for name, value in fields.items() if value != DEFAULTS.get(name)}
     if "endpoint_id" in fields:
         fields.setdefault("endpoint", find_slug(fields.pop("endpoint_id")))
     return {name: fields[name] for name in sorted(fields, key=field_order)}

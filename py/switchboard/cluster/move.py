@@ -38,6 +38,7 @@ TABLES = """
     order by array_position('{humans, identities, endpoints, queues}', c.relname), c.relname"""
 # These have no foreign keys.
 LARGE_TABLES = {"todos", "attempts", "dependencies", "events", "outbox", "queue_statistics", "audit_log"}
+LARGE_TABLES |= {"concurrency_keys", "merged_idempotency_keys"}
 # Waits for an earlier move that has lost its connection to the proxy, but can still commit on this shard.
 LOCK_SHARD = "lock table switchboard_migrations.migration_lock in exclusive mode"
 

@@ -46,6 +46,7 @@ $$;
 
 -- Some tests read or change Ada's private tables.
 create domain switchboard_private.todo_status as text;
+create domain switchboard_private.todo_priority as text;
 import foreign schema switchboard_private
-limit to (attempts, doorbell_rings, endpoints, outbox, queues, refused_deliveries, tasks, todos)
+limit to (attempts, doorbell_rings, endpoints, outbox, queues, refused_deliveries, schedules, tasks, todos)
 from server s2 into switchboard_private;

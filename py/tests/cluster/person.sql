@@ -13,6 +13,9 @@ select create_todo('$slug', 'inbox', 'Todo ' || n, '{"n": 1e400}', 'key-' || n) 
 select fail('$slug', id, 'worker') from claim_next('$slug', 'worker');
 select complete('$slug', id, 'worker') from claim_next('$slug', 'worker');
 select create_todo('$slug', 'inbox', 'Blocked', p_after => array[id]) from create_todo('$slug', 'inbox', 'First');
+select set_schedule('$slug', 'yearly', '@yearly', 'inbox', 'Yearly', 'Europe/Berlin', '[1]', 'Do it.', 'high');
+select create_todo('$slug', 'inbox', 'Merged', '{}', 'push-' || n, p_concurrency_key => 'pr', p_debounce_seconds => 0)
+from generate_series(1, 2) n;
 select aggregate_statistics();
 select create_todo('$slug', 'reviews', 'Not counted yet', '{}', 'reused');
 

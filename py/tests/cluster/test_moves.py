@@ -98,6 +98,27 @@ def test_a_move_keeps_every_row_including_changes_during_the_copy(cluster):
     assert not any(read_tables(cluster, "s1").values())
 
 
+def test_keys_and_merges_continue_after_a_move(cluster):
+    def push(title):
+        query = """select title, blocked_on, created from create_todo(
+            'ada-1', 'reviews', %s, '{}', %s, p_concurrency_key => 'pr', p_debounce_seconds => 0)"""
+        return cluster.query(query, title, title)[0]
+
+    claim = "select id, title from claim_next('ada-1', 'worker', '{reviews}')"
+    push("first")
+    [(first, _)] = cluster.query(claim)
+    assert push("second") == ("second", "key", True)
+    with held_move(cluster, "first copy") as moving:
+        push("third")
+    moving.result()
+    assert push("fourth") == push("third") == ("fourth", "key", False)
+    assert cluster.query(claim) == []
+    cluster.query("select cancel('ada-1', %s), release('ada-1', %s, 'worker')", first, first)
+    assert cluster.query(claim)[0][1] == "fourth"
+    response = cluster.query("""select run('cancel_by_key', '{"endpoint": "ada-1", "concurrency_key": "pr"}')""")
+    assert response == [({"canceled": 1},)]
+
+
 def test_moving_there_and_back_changes_nothing_for_anybody(cluster):
     cluster.add_person("bob", "s1", "bob-1")
     cluster.add_person("cy", "s2", "cy-1")

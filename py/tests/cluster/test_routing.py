@@ -20,7 +20,7 @@ SAMPLE = """
     select receive_delivery(token, '1', '{}'), refuse_delivery(token, 'bad_signature'), advance_clock('1 second'),
            add_todos('a b', 'inbox', slug),
            ask(slug, (select id from claim_next(slug, 'w')), 'w', 'Why?'), (select id from claim_next(slug, 'w')),
-           add_notify_hook(slug), advance_clock('1 second')
+           add_notify_hook(slug), set_schedule(slug, 'yearly', '@yearly', 'inbox', 'c'), advance_clock('1 second')
     from unnest('{other,middle,agent,middle,agent,other,other}'::text[]) slug,
          run('create_webhook', jsonb_build_object('endpoint', slug, 'queue', 'inbox', 'source_type', 'generic')) answer,
          split_part(answer->>'path', '/', 4) token;
@@ -63,6 +63,7 @@ def test_new_people_are_spread_over_the_shards(cluster: Databases) -> None:
 
 def test_merged_lists_equal_those_of_a_single_database(helpers_cluster: Databases, helpers_database_url: str) -> None:
     whole = ["humans", "endpoints", "queues", "totals", "webhooks", "notify_hooks", "sessions", "identities"]
+    whole += ["schedules"]
     limited = ["todos", "events", "refused_deliveries", "claims", "questions", "problems"]
     calls = [("get_health", {}), ("admission_status", {}), *((f"list_{name}", {}) for name in whole + limited)]
     calls += [(f"list_{name}", {"limit": 2}) for name in limited]

@@ -40,9 +40,12 @@ IN_MAKE_TEST = [
     "notify/doorbell.sql",
     "notify/hooks.sql",
     "notify/ready.sql",
+    "schedules/running.sql",
+    "todos/cancel.sql",
     "todos/claim.sql",
     "todos/claimed.sql",
     "todos/create.sql",
+    "todos/priority.sql",
     "todos/questions.sql",
     "webhooks/incoming.sql",
 ]

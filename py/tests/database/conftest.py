@@ -19,3 +19,9 @@ def db(connect: Connect) -> Session:
     session = connect()
     session.execute("select create_endpoint('agent', '{inbox,other}')")
     return session
+
+
+@pytest.fixture
+def check_invariants(db: Session) -> Iterator[None]:
+    yield
+    assert db.rows("select * from switchboard_private.violations") == []

@@ -18,10 +18,10 @@ create function tests.load_todos(
 returns void
 language sql set search_path = switchboard_private
 as $$
-    insert into todos (endpoint_id, id, created_at, pending_since, queued_at, status, attempt, max_attempts, claims,
-                       counted_claims, releases, queue, assignee, claimed_at, due_at, finished_at, owner, lease_token,
-                       idempotency_key, trust_mode, title, payload)
-    select (select id from endpoints where slug = 'agent'), new_id(at), at, at,
+    insert into todos (endpoint_id, id, created_at, pending_since, order_at, queued_at, status, attempt, max_attempts,
+                       claims, counted_claims, releases, queue, assignee, claimed_at, due_at, finished_at, owner,
+                       lease_token, idempotency_key, trust_mode, title, payload)
+    select (select id from endpoints where slug = 'agent'), new_id(at), at, at, at,
            case when p_status = 'pending' then at end, p_status, claims, 5, claims,
            0, 0, p_queues[1 + n % cardinality(p_queues)], p_assignee, case when claims = 1 then at end,
            now() + p_due_in + n * interval '1 microsecond', case when p_status in ('done', 'dead_letter') then at end,
@@ -31,6 +31,24 @@ as $$
     from generate_series(1, p_count) n,
     lateral (select now() - p_age * (1 - n / float8 '2' / p_count),
                     (p_status not in ('pending', 'scheduled', 'blocked'))::integer) todo (at, claims)
+$$;
+
+
+-- Adds todos with concurrency keys to q2, ahead of its other todos.
+create function tests.load_keys(p_count integer, p_keys integer) returns void
+language sql set search_path = switchboard_private
+as $$
+    with added as (
+        insert into todos (endpoint_id, id, created_at, pending_since, order_at, queued_at, status, blocked_on,
+                           max_attempts, queue, assignee, trust_mode, concurrency_key, title, payload)
+        select (select id from endpoints where slug = 'agent'), new_id(at), at, at, at, case when is_first then at end,
+               case when is_first then 'pending' else 'blocked' end::todo_status, case when not is_first then 'key' end,
+               5, 'q2', '', 'sql', 'key ' || n % p_keys, 'Todo ' || n, '{}'
+        from generate_series(1, p_count) n,
+        lateral (select now() - interval '2 hours' + n * interval '1 ms', n <= p_keys) todo (at, is_first)
+        returning *)
+    insert into concurrency_keys (endpoint_id, key, todo_id, locked_by)
+    select endpoint_id, concurrency_key, id, '1' from added where status = 'pending'
 $$;
 
 

@@ -1,6 +1,6 @@
-"""What docs/states.md, docs/budgets.md and the comments of the public functions promise, for test_model.py.
+"""What states.md, budgets.md and flow-control.md in docs/ and the comments of the public functions promise.
 
-Each transition either changes the model, or raises RefusedError and changes nothing.
+Each transition either changes the model, or raises RefusedError and changes nothing. end_call follows each call.
 """
 
 from collections import Counter
@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 ENDED = {"done", "dead_letter", "canceled"}
 FAILED = {"retrying", "dead_letter", "canceled"}
+PRIORITIES = ["high", "normal", "low"]
 FREE_RELEASES = 20
 FOREVER = datetime.max.replace(tzinfo=UTC)
 
@@ -66,6 +67,11 @@ class Todo:
     assignee: str | None = None
     max_attempts: int = 5
     after: tuple[str, ...] = ()
+    priority: str = "normal"
+    concurrency_key: str | None = None
+    debounce_seconds: int | None = None
+    instructions: str | None = None
+    created_at: datetime | None = None
     due_at: datetime | None = None  # the start time, the end of the lease, or the next retry
     status: str = "pending"
     blocked_on: str | None = None
@@ -75,8 +81,21 @@ class Todo:
     progress: str | None = None
     claimed_at: datetime | None = None
     finished_at: datetime | None = None
-    came_back: bool = False  # whether it became pending after its creation
+    cancel_requested: bool = False
+    has_key: bool = False
+    turn: tuple = ()  # when it asks for its key: the time, the number of the call, and created_at
+    queued_at: datetime | None = None  # its place in its queue; None if that is approximate
+    titles: list[str] = field(default_factory=list)  # its name, and those of the todos that were merged into it
+    merged_idempotency_keys: set[str] = field(default_factory=set)  # their idempotency keys
     history: list[Attempt] = field(default_factory=list)
+
+    @property
+    def key(self) -> tuple[str, str] | None:
+        return (self.endpoint, self.concurrency_key) if self.concurrency_key else None
+
+    @property
+    def rank(self) -> int:
+        return PRIORITIES.index(self.priority)
 
     @property
     def claims(self) -> int:
@@ -88,12 +107,20 @@ class Todo:
     def is_for(self, owner: str) -> bool:
         return self.assignee in (None, owner.split("/")[0])
 
+    def goes_before(self, other: "Todo") -> bool:
+        if self.rank != other.rank:
+            return self.rank < other.rank
+        return bool(self.queued_at and other.queued_at and self.queued_at < other.queued_at)
+
 
 class Model:
     def __init__(self, now: datetime, slugs: list[str], queues: list[str]) -> None:
         self.now = now
         self.endpoints = {slug: Endpoint({name: Queue() for name in queues}, queues) for slug in slugs}
         self.todos: dict[str, Todo] = {}  # oldest first
+        self.calls = 0
+        self.changed_keys: set = set()  # those that a todo has asked for or left in this call
+        self.freed_keys: set = set()
 
     # Reading
 
@@ -109,9 +136,16 @@ class Model:
     def is_due(self, todo: Todo) -> bool:
         return todo.status in ("scheduled", "claimed", "retrying") and todo.due_at <= self.now
 
-    def holder_of_key(self, todo: Todo) -> Todo | None:
-        holders = self.find(endpoint=todo.endpoint, idempotency_key=todo.idempotency_key, finished_at=None)
-        return holders[0] if holders and todo.idempotency_key else None
+    def duplicate_of(self, todo: Todo) -> Todo | None:
+        key, live = todo.idempotency_key, self.find(endpoint=todo.endpoint, finished_at=None)
+        found = [t for t in live if t.idempotency_key == key] or [t for t in live if key in t.merged_idempotency_keys]
+        return found[0] if found and key else None
+
+    def holder_or_next(self, key: tuple) -> Todo | None:
+        """A scheduled todo has asked at its start time, even if nothing has noticed that."""
+        todos = self.find(key=key)
+        asking = [t for t in todos if t.blocked_on == "key" or (t.status == "scheduled" and self.is_due(t))]
+        return next((t for t in todos if t.has_key), None) or min(asking, key=lambda t: t.turn, default=None)
 
     def window_start(self, queue: Queue) -> datetime:
         hour = self.now.replace(minute=0, second=0, microsecond=0)
@@ -135,7 +169,10 @@ class Model:
         return self.budget_status(slug, queue, count_expired=False) == "open"
 
     def is_pending_or_due(self, todo: Todo) -> bool:
-        return todo.status == "pending" or (self.is_due(todo) and todo.attempt < todo.max_attempts)
+        if not self.is_due(todo):
+            return todo.status == "pending"
+        ends = todo.cancel_requested or todo.attempt >= todo.max_attempts
+        return not ends and (not todo.key or self.holder_or_next(todo.key) is todo)
 
     def ready(self, slug: str, owner: str, queues: list[str] | None) -> list[Todo]:
         """What a claim can get without any maintenance."""
@@ -152,8 +189,8 @@ class Model:
         if not todo.is_held_with(lease):
             refuse(conflict=True, not_found=not self.is_granted(todo.endpoint, todo.queue))
 
-    def is_repeated(self, todo: Todo, lease: Lease, outcome: str) -> bool:
-        return any((a.owner, n) == lease and a.outcome == outcome for n, a in enumerate(todo.history, 1))
+    def is_repeated(self, todo: Todo, lease: Lease, *outcomes: str) -> bool:
+        return any((a.owner, n) == lease and a.outcome in outcomes for n, a in enumerate(todo.history, 1))
 
     def lease_length(self, slug: str, seconds: int | None) -> timedelta:
         endpoint = self.endpoints[slug]
@@ -162,18 +199,49 @@ class Model:
     def make_ready(self, todo: Todo, start: datetime | None) -> None:
         todo.due_at = start if start and start > self.now else None
         todo.blocked_on = "todos" if self.unmet(todo) else None
+        if todo.key and not todo.has_key and not todo.blocked_on:
+            self.ask_for_key(todo)
         todo.status = "blocked" if todo.blocked_on else "scheduled" if todo.due_at else "pending"
-        todo.finished_at, todo.came_back = None, True
+        todo.finished_at, todo.queued_at, todo.cancel_requested = None, None, False
+
+    def ask_for_key(self, todo: Todo) -> None:
+        if todo.due_at:
+            todo.turn = (todo.due_at, 0, todo.created_at)
+            return
+        if todo.status != "scheduled" or todo.turn[0] > self.now:
+            todo.turn = (self.now, self.calls, todo.created_at)
+        todo.blocked_on = "key"
+        self.changed_keys.add(todo.key)
+
+    def leave_key(self, todo: Todo) -> None:
+        self.changed_keys.add(todo.key)
+        self.freed_keys.add(todo.key if todo.has_key else None)
+        todo.has_key = False
+
+    def end_call(self) -> None:
+        """Each free key goes to the todo that asked first. After waiting, that one joins the back of its queue."""
+        for key in self.changed_keys - {None}:
+            if (todo := self.holder_or_next(key)) and not todo.has_key:
+                todo.has_key, todo.status, todo.blocked_on, todo.due_at = True, "pending", None, None
+                if key in self.freed_keys and todo.turn[0] < self.now:
+                    todo.queued_at = self.now
+        self.calls, self.changed_keys, self.freed_keys = self.calls + 1, set(), set()
 
     def unmet(self, todo: Todo) -> list[Todo]:
         return [self.todos[name] for name in todo.after if name in self.todos and self.todos[name].status != "done"]
 
-    def end_attempt(self, todo: Todo, outcome: str) -> None:
-        todo.history.append(Attempt(todo.owner, outcome, todo.progress))
+    def end_attempt(self, todo: Todo, outcome: str) -> bool:
+        """Returns false if that has canceled the todo."""
+        is_canceled = todo.cancel_requested and outcome != "done"
+        todo.history.append(Attempt(todo.owner, "canceled" if is_canceled else outcome, todo.progress))
         todo.owner = todo.progress = todo.due_at = None
+        if is_canceled:
+            self.end(todo, "canceled")
+        return not is_canceled
 
     def end(self, todo: Todo, status: str) -> None:
         todo.status, todo.finished_at, todo.blocked_on, todo.due_at = status, self.now, None, None
+        self.leave_key(todo)
         for dependent in self.find(blocked_on="todos"):
             self.make_ready(dependent, dependent.due_at)
 
@@ -187,22 +255,46 @@ class Model:
 
     def create(self, todos: list[Todo]) -> list[tuple[str, bool]]:
         """Returns the name of each stored todo, and whether it is new."""
-        holders = [(todo, holder) for todo in todos if (holder := self.holder_of_key(todo))]
+        holders = [(todo, holder) for todo in todos if (holder := self.duplicate_of(todo))]
         refuse(
             conflict=not self.is_active(todos[0].endpoint)
             or any(not self.is_granted(holder.endpoint, holder.queue) for _, holder in holders),
             forbidden=any(not self.is_granted(todo.endpoint, todo.queue) for todo in todos),
-            invalid_argument=any(holder.name in todo.after for todo, holder in holders),
+            invalid_argument=any(holder.name in todo.after for todo, holder in holders)
+            or any(t.debounce_seconds is not None and (t.after or t.due_at or not t.key) for t in todos),
         )
         stored = []
-        for todo in todos:
-            holder = self.holder_of_key(todo)
+        for index, todo in enumerate(todos):
+            todo.created_at, todo.titles = self.now + timedelta(microseconds=index), [todo.name]
+            holder = self.duplicate_of(todo) or self.merge(todo)
             stored.append(((holder or todo).name, not holder))
             if not holder:
                 self.todos[todo.name] = todo
+                if todo.debounce_seconds:
+                    todo.due_at = todo.created_at + timedelta(seconds=todo.debounce_seconds)
                 self.make_ready(todo, todo.due_at)
-                todo.came_back = todo.status != "pending"
+                is_first = todo.key and not todo.after and self.find(key=todo.key, finished_at=None) == [todo]
+                if todo.status == "pending" or (is_first and not todo.due_at):
+                    todo.queued_at = todo.created_at
         return stored
+
+    def merge(self, new: Todo) -> Todo | None:
+        same = {name: getattr(new, name) for name in ("key", "queue", "assignee", "instructions")}
+        similar = [t for t in self.find(**same, claims=0, finished_at=None) if t.debounce_seconds is not None]
+        if new.debounce_seconds is None or not similar:
+            return None
+        todo, period = similar[-1], timedelta(seconds=new.debounce_seconds)
+        todo.titles.append(new.name)
+        todo.priority, todo.queued_at = PRIORITIES[min(todo.rank, new.rank)], None
+        for other in self.find(endpoint=new.endpoint):
+            other.merged_idempotency_keys.discard(new.idempotency_key)
+        todo.merged_idempotency_keys.add(new.idempotency_key)
+        start = min(new.created_at + period, todo.created_at + 10 * period)
+        if start > new.created_at:
+            self.make_ready(todo, start)
+        elif todo.status == "scheduled" and not self.is_due(todo):
+            self.make_ready(todo, None)
+        return todo
 
     # Workers
 
@@ -244,10 +336,11 @@ class Model:
             self.end(todo, "done")
 
     def fail(self, todo: Todo, lease: Lease, retry: bool = True) -> None:
-        if self.is_repeated(todo, lease, "failed"):
+        if self.is_repeated(todo, lease, "failed", "canceled"):
             return
         self.check_held(todo, lease)
-        self.end_attempt(todo, "failed")
+        if not self.end_attempt(todo, "failed"):
+            return
         if retry and todo.attempt < todo.max_attempts:
             todo.status, todo.due_at = "retrying", self.now + timedelta(seconds=min(30 * 2 ** (todo.attempt - 1), 900))
         else:
@@ -255,15 +348,16 @@ class Model:
 
     def release(self, todo: Todo, lease: Lease, start: datetime | None = None) -> None:
         self.check_held(todo, lease)
-        self.end_attempt(todo, "released")
-        todo.releases += 1
-        todo.attempt -= todo.releases <= FREE_RELEASES
-        self.give_back(todo, start)
+        if self.end_attempt(todo, "released"):
+            todo.releases += 1
+            todo.attempt -= todo.releases <= FREE_RELEASES
+            self.give_back(todo, start)
 
     def ask(self, todo: Todo, lease: Lease) -> None:
         self.check_held(todo, lease)
-        self.end_attempt(todo, "asked")
-        todo.status, todo.blocked_on, todo.attempt = "blocked", "answer", todo.attempt - 1
+        if self.end_attempt(todo, "asked"):
+            todo.status, todo.blocked_on, todo.attempt = "blocked", "answer", todo.attempt - 1
+            self.leave_key(todo)
 
     # People
 
@@ -281,11 +375,14 @@ class Model:
             todo.history[-1] = todo.history[-1]._replace(outcome="overridden")
 
     def retry(self, todo: Todo) -> None:
-        key_is_taken = self.holder_of_key(todo) not in (None, todo)
+        key_is_taken = self.duplicate_of(todo) not in (None, todo)
         refuse(
             not_found=not self.is_granted(todo.endpoint, todo.queue),
             conflict=todo.status not in FAILED or key_is_taken or not self.is_active(todo.endpoint),
         )
+        self.restart(todo)
+
+    def restart(self, todo: Todo) -> None:
         todo.attempt = todo.releases = 0
         self.make_ready(todo, None)
 
@@ -293,21 +390,36 @@ class Model:
         self.check_queue(slug, queue)
         ended = [t for t in self.find(endpoint=slug, queue=queue) if t.status in ("dead_letter", "canceled")]
         newest = {todo.idempotency_key or todo.name: todo for todo in ended}
-        chosen = [todo for todo in newest.values() if todo.status == "dead_letter" and not self.holder_of_key(todo)]
+        chosen = [todo for todo in newest.values() if todo.status == "dead_letter" and not self.duplicate_of(todo)]
         for todo in chosen:
-            self.retry(todo)
+            self.restart(todo)
         return len(chosen)
 
-    def discard(self, todo: Todo) -> None:
-        refuse(conflict=todo.status in ("claimed", "done", "canceled"))
-        self.end(todo, "canceled")
+    def cancel(self, todo: Todo, force: bool = False) -> None:
+        refuse(conflict=todo.status == "done")
+        if todo.status == "claimed":
+            todo.cancel_requested = True
+            if force:
+                self.force(todo, "release", None)
+        elif todo.status != "canceled":
+            self.end(todo, "canceled")
+
+    def cancel_by_key(self, key: tuple) -> int:
+        chosen = self.find(key=key, finished_at=None, cancel_requested=False)
+        for todo in chosen:
+            self.cancel(todo)
+        return len(chosen)
+
+    def set_priority(self, todo: Todo, priority: str) -> None:
+        refuse(conflict=todo.status in ("claimed", "done"))
+        todo.priority, todo.queued_at = priority, None
 
     def move(self, todo: Todo, queue: str) -> None:
         refuse(
             conflict=todo.status in ("claimed", "done") or not self.is_active(todo.endpoint),
             forbidden=not self.is_granted(todo.endpoint, queue),
         )
-        todo.queue, todo.came_back = queue, True
+        todo.queue, todo.queued_at = queue, None
 
     def update_endpoint(self, slug: str, **settings: object) -> None:
         refuse(conflict=self.endpoints[slug].revoked)
@@ -325,15 +437,13 @@ class Model:
 
     def requeue(self, todo: Todo) -> None:
         assert self.is_due(todo), f"{todo.name} was put back before its time."
-        if todo.status == "claimed":
-            self.end_attempt(todo, "expired")
-        self.give_back(todo, None)
+        if todo.status != "claimed" or self.end_attempt(todo, "expired"):
+            self.give_back(todo, None)
 
     def retire(self, slug: str) -> None:
         for todo in self.find(endpoint=slug, finished_at=None):
-            if todo.status == "claimed":
-                self.end_attempt(todo, "revoked")
-            self.end(todo, "dead_letter")
+            if todo.status != "claimed" or self.end_attempt(todo, "revoked"):
+                self.end(todo, "dead_letter")
 
     def is_needed(self, todo: Todo) -> bool:
         return any(todo.name in other.after and other.status != "done" for other in self.todos.values())

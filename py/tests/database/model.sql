@@ -1,11 +1,16 @@
 -- For test_model.py.
 
--- Unlike set_clock, moving this clock does not discard the session's plans.
+-- Unlike set_clock, moving this clock does not cancel the session's plans.
 create or replace function switchboard_private.now() returns timestamptz
 language sql volatile
 as $$ select current_setting('tests.now')::timestamptz $$;
 
--- The title of the todo that a claim would get at that time.
+-- The first title of a todo. A merge gives it another one.
+create function tests.name_of(p_title text, p_merged jsonb) returns text
+language sql
+return coalesce(p_merged->0->>'title', p_title);
+
+-- The name of the todo that a claim would get at that time.
 create function tests.try_claim(p_endpoint text, p_owner text, p_queue text, p_time timestamptz) returns text
 language plpgsql
 as $$
@@ -13,7 +18,8 @@ declare
     v_title text;
 begin
     perform set_config('tests.now', p_time::text, true);
-    select title into v_title from switchboard.claim_next(p_endpoint, p_owner, array_remove(array[p_queue], null));
+    select tests.name_of(title, merged) into v_title
+    from switchboard.claim_next(p_endpoint, p_owner, array_remove(array[p_queue], null));
     raise sqlstate 'UNDO0';
 exception when sqlstate 'UNDO0' then
     return v_title;

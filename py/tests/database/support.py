@@ -3,7 +3,10 @@
 import re
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from itertools import chain
 from pathlib import Path
+from threading import Barrier
 from typing import Any, Self
 
 import psycopg
@@ -17,6 +20,7 @@ JOBS = [
     "reopen_admission",
     "requeue_due_retries",
     "retire_endpoints",
+    "run_schedules",
     "sweep_stalled",
 ]
 
@@ -49,6 +53,18 @@ class Session(psycopg.Connection):
 
 
 Connect = Callable[[], Session]
+
+
+def race(sessions: list[Session], work: Callable[[Session], list]) -> list:
+    """Starts the work in all sessions at the same moment, and joins their results."""
+    barrier = Barrier(len(sessions))
+
+    def run(session: Session) -> list:
+        barrier.wait()
+        return work(session)
+
+    with ThreadPoolExecutor(len(sessions)) as pool:
+        return list(chain.from_iterable(pool.map(run, sessions)))
 
 
 def peak_megabytes(connection: psycopg.Connection) -> float:

@@ -16,7 +16,7 @@ CALLS = {
     "create": "create_todo('agent', 'inbox', 'd', p_after => array[id_of('a'), id_of('b')])",
     "complete_and_claim": "complete_and_claim_next('agent', id_of('a'), 'w')",
     "operation": "run('complete', jsonb_build_object('id', id_of('a'), 'force', true, 'claim_next', true))",
-    "bulk": """run('change_todos', '{"action": "discard", "all_matching": true}')""",
+    "bulk": """run('change_todos', '{"action": "cancel", "all_matching": true}')""",
     "revoke": """run('revoke_endpoint', '{"endpoint": "agent"}')""",
     "reap": "reap_expired()",
     "statistics": "aggregate_statistics()",

@@ -9,7 +9,7 @@ import random
 import sys
 import time
 from collections.abc import Callable
-from copy import copy
+from copy import copy, deepcopy
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from itertools import product
@@ -30,7 +30,7 @@ from hypothesis.stateful import (
 )
 from psycopg.types.json import Jsonb
 
-from .model import ENDED, FAILED, FOREVER, FREE_RELEASES, Lease, Model, RefusedError, Todo, refuse
+from .model import ENDED, FAILED, FOREVER, FREE_RELEASES, PRIORITIES, Lease, Model, RefusedError, Todo, refuse
 from .support import JOBS, Session
 
 START = datetime(2030, 1, 7, 22, 58, tzinfo=UTC)
@@ -39,6 +39,7 @@ ASSIGNEE = "ada"
 OWNERS = ["worker", f"{ASSIGNEE}/1"]
 HOUR, DAY = 3600, 86400
 REFUSED = object()
+CLAIMED = "name_of(title, merged), lease_token"
 
 
 def as_json(value: Any) -> Jsonb:
@@ -90,7 +91,8 @@ budgets = st.fixed_dictionaries(
         "period": choice("hour", "hour", "day"),
     }
 )
-new_todos = st.fixed_dictionaries(
+priorities = choice("normal", "normal", "normal", "high", "low")
+ordinary_todos = st.fixed_dictionaries(
     {
         "queue": queues,
         "idempotency_key": choice(None, None, None, "key", "key", "another key"),
@@ -98,8 +100,23 @@ new_todos = st.fixed_dictionaries(
         "max_attempts": choice(2, 1, 3),
         "delay": delays,
         "after": choice((), (), (), (), (0,), (1,), (0, 2), (3, 4)),  # counted from the newest todo
+        "priority": priorities,
+        "concurrency_key": choice(None, None, "a", "a", "a", "b"),
+        "debounce_seconds": choice(*[None] * 30, 30),  # mostly invalid here
     }
 )
+debounced_todos = st.fixed_dictionaries(
+    {
+        "queue": choice(*["inbox"] * 5, "other"),
+        "idempotency_key": choice(None, None, None, "key", "another key"),
+        "assignee": choice(*[None] * 7, ASSIGNEE),
+        "instructions": choice(*[None] * 7, "Review it."),
+        "priority": priorities,
+        "concurrency_key": choice("a", "a", "a", "b"),
+        "debounce_seconds": choice(0, 30, 30, 3),
+    }
+)
+new_todos = choice(ordinary_todos, ordinary_todos, debounced_todos).flatmap(lambda todos: todos)
 endpoint_settings = st.one_of(
     st.fixed_dictionaries({name: choice(*values)})
     for name, values in {
@@ -123,6 +140,9 @@ class Shown(NamedTuple):
     finished_at: datetime | None
     owner: str | None
     progress: str | None
+    priority: str
+    cancel_requested: bool
+    titles: list[str]
     history: list[list]
 
     @classmethod
@@ -132,8 +152,10 @@ class Shown(NamedTuple):
 
 
 SHOWN = """
-    select title, queue, status, blocked_on, attempt, coalesce(available_at, lease_expires_at, next_retry_at),
-           finished_at, case when status = 'claimed' then owner end, case when status = 'claimed' then progress end,
+    select name_of(title, merged), queue, status, blocked_on, attempt,
+           coalesce(available_at, lease_expires_at, next_retry_at), finished_at,
+           case when status = 'claimed' then owner end, case when status = 'claimed' then progress end,
+           priority, cancel_requested, jsonb_path_query_array(coalesce(merged, '[]'), '$.title') || to_jsonb(title),
            array(select jsonb_build_array(a.owner, a.outcome, a.progress) from attempts a
                  where a.todo_id = t.id order by a.number)
     from todos t"""
@@ -143,10 +165,18 @@ def check_claimed(model: Model, claimed: list[str], slug: str, owner: str, queue
     ready = model.ready(slug, owner, queues)
     names = [todo.name for todo in ready]
     message = f"At {model.now}, {owner} gets {claimed} from {slug}, {queues or 'all queues'}. Ready: {names}"
-    assert bool(claimed) == bool(ready), message
-    assert set(claimed) <= set(names), message
-    if ready and not any(todo.came_back for todo in ready) and not any(map(model.is_due, model.find(endpoint=slug))):
-        assert names[0] in claimed, message
+    assert claimed or not ready, message
+    if not set(claimed) <= set(names):  # The claim may have ended an expired attempt, and so passed on a key.
+        later = deepcopy(model)
+        for todo in filter(later.is_due, later.find(endpoint=slug)):
+            later.requeue(todo)
+        later.end_call()
+        assert set(claimed) <= {todo.name for todo in later.ready(slug, owner, queues)}, message
+    elif claimed:
+        got, pending = [model.todos[name] for name in claimed], [t for t in ready if t.status == "pending"]
+        assert not any(all(todo.rank < other.rank for other in got) for todo in pending), message
+        if all(todo.queued_at for todo in ready) and not any(map(model.is_due, model.find(endpoint=slug))):
+            assert not any(all(map(todo.goes_before, got)) for todo in ready), message
 
 
 class Machine(RuleBasedStateMachine):
@@ -175,6 +205,7 @@ class Machine(RuleBasedStateMachine):
         except RefusedError as refusal:
             codes = refusal.args
         else:
+            self.model.end_call()
             return expected, self.call(function, columns, **arguments)
         with pytest.raises(psycopg.DatabaseError, check=lambda error: error.sqlstate[:2] == "SB") as caught:
             self.call(function, **arguments)
@@ -214,6 +245,7 @@ class Machine(RuleBasedStateMachine):
         for todo in self.model.todos.values():
             if todo.endpoint in slugs and self.model.is_due(todo) and shown.get(todo.name) != Shown.of(todo):
                 self.model.requeue(todo)
+        self.model.end_call()
 
     def record_claim(self, name: str, token: str, owner: str, seconds: int | None) -> None:
         self.model.claim(self.model.todos[name], owner, seconds)
@@ -229,16 +261,22 @@ class Machine(RuleBasedStateMachine):
         for name, token in rows:
             self.record_claim(name, token, owner, seconds)
 
-        for index, left in enumerate(model.todos[name] for name in pending):
-            if left.status == "pending":
-                assert len(rows) == limit or model.budget_status(slug, left.queue) != "open", f"{left.name} was left."
-                for newer in (model.todos[name] for name in pending[index:] if name in dict(rows)):
-                    is_in_order = newer.came_back or newer.queue != left.queue or (left.came_back and newer.assignee)
-                    assert is_in_order, f"{newer.name} was claimed before {left.name}."
+        for left in (model.todos[name] for name in pending if name not in dict(rows)):
+            has_room = model.budget_status(slug, left.queue) == "open"
+            assert len(rows) == limit or not has_room, f"{left.name} was left."
+            for got in (model.todos[name] for name in pending if name in dict(rows)):
+                if got.queue == left.queue:
+                    came_back = not (left.key or left.queued_at or got.assignee) and got.queued_at
+                    is_passed = left.goes_before(got) or (
+                        came_back and left.rank == got.rank and left.created_at < got.created_at
+                    )
+                else:
+                    is_passed = has_room and left.rank < got.rank
+                assert not is_passed, f"{got.name} was claimed before {left.name}."
 
     # Producers
 
-    def prepare_todo(self, slug: str, delay: int | None, after: tuple, **fields: Any) -> tuple[Todo, dict]:
+    def prepare_todo(self, slug: str, delay: int | None = None, after: tuple = (), **fields: Any) -> tuple[Todo, dict]:
         name, newest_first = f"t{len(self.ids) + 1}", list(self.model.todos)[::-1]
         self.ids[name] = None
         parents = tuple(newest_first[index] for index in after if index < len(newest_first))
@@ -250,6 +288,7 @@ class Machine(RuleBasedStateMachine):
             for (name, is_new), (todo_id, created) in zip(expected, rows, strict=True):
                 self.ids[name] = self.ids[name] or todo_id
                 assert (todo_id, created) == (self.ids[name], is_new)
+        self.follow_requeues(*SLUGS)
         self.advance_clock(0.001)  # so that no two todos have the same age
 
     @initialize(
@@ -269,6 +308,7 @@ class Machine(RuleBasedStateMachine):
 
     @rule(slug=slugs, fields=new_todos)
     def create_todo(self, slug: str, fields: dict) -> None:
+        self.advance_clock(0.001)
         todo, arguments = self.prepare_todo(slug, **fields)
         self.record_ids(
             *self.compare(lambda: self.model.create([todo]), "create_todo", "id, created", endpoint=slug, **arguments)
@@ -276,6 +316,7 @@ class Machine(RuleBasedStateMachine):
 
     @rule(slug=slugs, batch=st.lists(new_todos, min_size=1, max_size=4))
     def create_todos(self, slug: str, batch: list[dict]) -> None:
+        self.advance_clock(0.001)
         todos, arguments = zip(*(self.prepare_todo(slug, **fields) for fields in batch), strict=True)
         given = as_json(arguments)
         self.record_ids(
@@ -292,7 +333,7 @@ class Machine(RuleBasedStateMachine):
         _, rows = self.compare(
             lambda: refuse(forbidden=not self.model.is_granted(slug, *queues or [])),
             "claim_next",
-            "title, lease_token",
+            CLAIMED,
             **arguments,
         )
         if rows is not REFUSED:
@@ -346,13 +387,14 @@ class Machine(RuleBasedStateMachine):
             except RefusedError as refusal:
                 allowed = refusal.args
             assert outcome in allowed
+        self.model.end_call()
 
     @todo_rule(is_workable, proof=proofs, seconds=lease_seconds)
     def complete_and_claim_next(self, name: str, proof: str, seconds: int | None) -> None:
         todo, lease, arguments = self.as_worker(name, proof)
         arguments["lease_ttl_seconds"] = seconds
         _, rows = self.compare(
-            lambda: self.model.complete(todo, lease), "complete_and_claim_next", "title, lease_token", **arguments
+            lambda: self.model.complete(todo, lease), "complete_and_claim_next", CLAIMED, **arguments
         )
         if rows is not REFUSED:
             self.follow_claims(rows, todo.endpoint, lease.owner, None, seconds, 1)
@@ -416,10 +458,29 @@ class Machine(RuleBasedStateMachine):
         )
         assert rows in (REFUSED, [(count,)])
 
-    @todo_rule(has_status("pending", "scheduled", "blocked", "retrying", "dead_letter"))
-    def discard(self, name: str) -> None:
+    @todo_rule(lambda model, todo: todo.status != "done")
+    def cancel(self, name: str) -> None:
         todo = self.model.todos[name]
-        self.compare_operation(lambda: self.model.discard(todo), "discard", todo)
+        self.compare(lambda: self.model.cancel(todo), "cancel", **self.address(todo))
+
+    @todo_rule(is_workable, force=choice(False, False, False, True))
+    def cancel_a_claim(self, name: str, force: bool) -> None:
+        todo, *_ = self.as_worker(name, "its token")
+        self.compare_operation(lambda: self.model.cancel(todo, force), "cancel", todo, force=force)
+
+    @todo_rule(lambda model, todo: todo.key and todo.status == "claimed")
+    def cancel_by_key(self, name: str) -> None:
+        slug, key = self.model.todos[name].key or ("side", "a")
+        count, rows = self.compare(
+            lambda: self.model.cancel_by_key((slug, key)), "cancel_by_key", "*", endpoint=slug, concurrency_key=key
+        )
+        assert rows == [(count,)]
+
+    @todo_rule(has_status("pending", "scheduled", "blocked", *FAILED), priority=choice(*PRIORITIES))
+    def set_priority(self, name: str, priority: str) -> None:
+        todo = self.model.todos[name]
+        arguments = self.address(todo) | {"priority": priority}
+        self.compare(lambda: self.model.set_priority(todo, priority), "set_priority", **arguments)
 
     @todo_rule(has_status("pending", "scheduled", "blocked", *FAILED), queue=choice(*QUEUES))
     def move_todo(self, name: str, queue: str) -> None:
@@ -472,6 +533,9 @@ class Machine(RuleBasedStateMachine):
     @rule(seconds=choice(30, 0.2, 1, 29, 60, 300, HOUR, DAY, 31 * DAY), hints=st.booleans())
     def advance_clock(self, seconds: float, hints: bool = False) -> None:
         self.model.now = self.after(seconds)
+        starts = [todo.due_at for todo in self.model.find(status="scheduled") if todo.key]
+        if any(abs(start - self.model.now) < timedelta(microseconds=20) for start in starts):
+            self.model.now = self.after(0.0001)  # Two requests for a key at the same instant have no order.
         self.db.rows("select set_config('tests.now', %s, false)", self.model.now.isoformat())
         if hints:
             self.advance_hints()
@@ -503,6 +567,7 @@ class Machine(RuleBasedStateMachine):
             for slug in SLUGS:
                 if not model.is_active(slug):
                     model.retire(slug)
+            model.end_call()
         elif job == "prune":
             may, must = (set().union(*names) for names in zip(*map(model.beyond_retention, SLUGS), strict=True))
             deleted = set(model.todos) - set(self.read_todos())
@@ -553,8 +618,8 @@ class Machine(RuleBasedStateMachine):
             self.finish_all_todos()
 
     def finish_all_todos(self) -> None:
-        """Every live todo can still end. One is discarded only if it waits for a todo that cannot be retried."""
-        model, discarded = self.model, set()
+        """Every live todo can still end. One is canceled only if it waits for a todo that cannot be retried."""
+        model, canceled = self.model, set()
         for slug in SLUGS:
             self.update_endpoint(slug, {"queues": QUEUES, "expires_at": FOREVER})
             for queue in QUEUES:
@@ -570,11 +635,11 @@ class Machine(RuleBasedStateMachine):
                 self.complete(todo.name, "its token", 1)
             for todo in model.find(blocked_on="todos"):
                 for parent in model.unmet(todo):
-                    if parent.status in ENDED and parent.name not in discarded:
+                    if parent.status in ENDED and parent.name not in canceled:
                         self.retry(parent.name)
                 if any(parent.status in ENDED for parent in model.unmet(todo)):
-                    self.discard(todo.name)
-                    discarded.add(todo.name)
+                    self.cancel(todo.name)
+                    canceled.add(todo.name)
             if not model.find(finished_at=None):
                 break
         self.todos_agree()
@@ -621,6 +686,48 @@ def test_a_due_todo_is_found_after_the_hints_have_moved_back(db):
     machine.advance_clock(30, hints=True)
     machine.claim("t1", "worker", 60)
     machine.check()
+
+
+KEYED = {"queue": "inbox", "concurrency_key": "a"}
+
+
+def test_todos_with_the_same_start_get_their_key_in_the_order_of_creation(db):
+    machine = Machine(db)
+    machine.create_todos("main", [KEYED | {"delay": 30}] * 4)
+    machine.advance_clock(60)
+    machine.claim("t4", "worker", 60)
+    machine.check()
+
+
+def test_a_todo_after_a_done_todo_keeps_its_place_in_a_batch(db):
+    machine = Machine(db)
+    machine.create_todo("main", {"queue": "inbox"})
+    machine.complete("t1", "its token", 1)
+    machine.create_todos("main", [KEYED | {"after": (0,)}, KEYED])
+    machine.check()
+
+
+def test_the_first_of_two_duplicates_in_a_batch_is_created(db):
+    fields = {"queue": "inbox", "idempotency_key": "key"}
+    Machine(db).create_todos("main", [fields | KEYED, fields])
+
+
+def test_a_claim_looks_past_due_todos_whose_key_goes_to_another_queue(db):
+    machine = Machine(db)
+    for queue in "other", "inbox":
+        machine.create_todos("main", [{"queue": queue, "concurrency_key": key, "delay": 30} for key in "abc"])
+    machine.create_todo("main", {"queue": "inbox", "delay": 30})
+    machine.check()
+
+
+def test_a_live_todo_can_be_retried_after_its_idempotency_key_came_back_with_a_merged_todo(db):
+    machine = Machine(db)
+    machine.create_todos("main", [KEYED | {"debounce_seconds": 0, "idempotency_key": key} for key in (None, "key")])
+    machine.cancel("t1")
+    machine.create_todo("main", {"queue": "inbox", "idempotency_key": "key"})
+    machine.retry("t1")
+    machine.fail("t3", "its token", retry=True, times=1)
+    machine.retry("t3")
 
 
 @pytest.mark.stress

@@ -119,6 +119,26 @@ def test_a_claim_does_not_read_deferred_todos(large: Session) -> None:
     assert claim_buffers(large, ["q0", "q1"], rows=0) <= 100
 
 
+def test_a_busy_key_slows_down_neither_other_todos_nor_its_own(large: Session) -> None:
+    large.rows("select load_keys(%s, 1)", min(PENDING, 100_000))
+    holder = large.value("select id from claim_next('agent', 'worker', '{q2}')")
+    assert claim_buffers(large, ["q2"]) <= 44
+    assert fewest_buffers(large, "create_todo('agent', 'q2', 'Last', p_concurrency_key => 'key 0')") <= 80
+    buffers = []
+    for _ in range(3):
+        following = large.value("select id from todos where key_holder_id = %s order by id limit 1", holder)
+        buffers.append(measure(large, "complete('agent', %s, 'worker')", holder)[0])
+        holder = large.value("select id from claim('agent', %s, 'worker')", following)
+    assert min(buffers) <= 150
+
+
+def test_a_claim_does_not_read_lower_priorities(large: Session) -> None:
+    large.execute("select create_todo('agent', 'q3', 'Urgent', p_priority => 'high') from generate_series(1, 9)")
+    assert claim_buffers(large, QUEUES[:5]) <= 40 + 4 * 5
+    assert large.value("select count(*) from todos where priority = 'high' and state = 'claimed'") == 9
+    assert claim_buffers(large, QUEUES[:5]) <= 40 + 8 * 5
+
+
 def test_a_claim_does_not_read_all_expired_leases(large: Session) -> None:
     load(large, 10_000, "claimed", "1 day", due_in="-1 minute")
     assert claim_buffers(large, ["q0"]) <= 150
@@ -215,6 +235,9 @@ def call_everything(db: Session, credential: str, token: str) -> dict[str, int]:
     def pending(queue: str = "short") -> str:
         return db.value("select id::text from create_todo('agent', %s, 'Work')", queue)
 
+    def with_key(key: str) -> str:
+        return db.value("select id::text from create_todo('agent', 'short', 'Work', p_concurrency_key => %s)", key)
+
     def claimed() -> dict[str, str]:
         todo = pending()
         return {"id": todo, "lease_token": db.value("select lease_token from claim('agent', %s, 'agent')", todo)}
@@ -260,6 +283,22 @@ def call_everything(db: Session, credential: str, token: str) -> dict[str, int]:
         check("finish_hook_call('agent', %s, 1)", uuid4())
         check("reap_expired()")
         check("requeue_due_retries()")
+
+        keyed = "create_todo('agent', 'short', 'Keyed', p_concurrency_key => 'new', p_priority => 'low'{})"
+        debounced = keyed.format(", p_debounce_seconds => 5, p_idempotency_key => random()::text")
+        check(keyed.format(""))
+        check(debounced)
+        check(f"{debounced} merged")
+        first = db.value("select id::text from claim('agent', %s, 'agent')", with_key("pair"))
+        second = with_key("pair")
+        check("get_todo('agent', %s) blocked", second)
+        check_operation("get_todo", id=second)
+        check("set_priority('agent', %s, 'high')", second)
+        check("complete('agent', %s, 'agent') with_key", first)
+        check("cancel('agent', %s)", second)
+        check("retry('agent', %s) with_key", second)
+        check("cancel_by_key('agent', 'pair')")
+        check("claim_next('agent', 'worker', '{q0,q1}') with_priorities")
     return buffers
 
 
@@ -277,6 +316,7 @@ def test_plans_made_for_small_tables_suit_large_ones(connect: Connect, todos: in
     load(db, 10_000, "done", "3 days")
     load(db, 10_000, "claimed", "1 day", due_in="1 hour")
     load(db, 15_000, "pending", "1 hour")
+    db.execute("select load_keys(10000, 5000)")
     rounds = [call_everything(worker, *secrets) for _ in range(3)]
     buffers = {call: min(result[call] for result in rounds) for call in rounds[0]}
     print(buffers)

@@ -2,37 +2,19 @@
 
 import random
 from collections import Counter
-from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from itertools import chain
-from threading import Barrier, Event
+from threading import Event
 from typing import Any
 
 import psycopg
 import pytest
 from psycopg.types.json import Jsonb
 
-from .support import JOBS, Connect, Session
+from .support import JOBS, Connect, Session, race
+
+pytestmark = pytest.mark.usefixtures("check_invariants")
 
 ROUNDS = 200
-
-
-@pytest.fixture(autouse=True)
-def check_invariants(db: Session) -> Iterator[None]:
-    yield
-    assert db.rows("select * from switchboard_private.violations") == []
-
-
-def race(sessions: list[Session], work: Callable[[Session], list]) -> list:
-    """Starts the work in all sessions at the same moment, and joins their results."""
-    barrier = Barrier(len(sessions))
-
-    def run(session: Session) -> list:
-        barrier.wait()
-        return work(session)
-
-    with ThreadPoolExecutor(len(sessions)) as pool:
-        return list(chain.from_iterable(pool.map(run, sessions)))
 
 
 def read_totals(db: Session) -> Counter:

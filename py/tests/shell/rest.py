@@ -68,6 +68,11 @@ def create_sample(operator, operation):
         return values | create_delivery(operator, queue, resource)
     if resource == "hooks":  # It is never called, because the endpoint has no todos.
         return values | {"id": operator.run("create_notify_hook", endpoint=slug, url=HOOK_URL)["hook"]["id"]}
+    if resource == "schedules":  # paused, so that the server does not run it
+        schedule = {"name": "nightly", "cron": "@daily"}
+        operator.run("set_schedule", **queue, **schedule, title="A todo", instructions="Do it.")
+        operator.run("pause_schedule", endpoint=slug, name="nightly")
+        return values | schedule
     if resource == "sessions":
         operator.admin.column("select switchboard_server.sign_in(%s)", operator.token)
         return values | {"id": operator.run("list_sessions")["sessions"][0]["id"]}
@@ -77,7 +82,9 @@ def create_sample(operator, operation):
 
 
 def create_todo(operator, queue, operation_name):
-    todo = {"id": operator.run("create_todo", **queue, title="A todo", kind="review")["todo"]["id"]}
+    todo = {
+        "id": operator.run("create_todo", **queue, title="A todo", kind="review", concurrency_key="k")["todo"]["id"]
+    }
     operator.run("claim", **todo)
     operator.run("fail", **todo, result={"error": "timeout"})
     if operation_name != "retry":
@@ -86,7 +93,7 @@ def create_todo(operator, queue, operation_name):
         todo["lease_token"] = operator.run("claim", **todo)["todo"]["lease_token"]
     if operation_name in ("answer", "list_questions"):
         operator.run("ask", **todo, question="Merge?", choices=["Yes", "No"])
-    return todo | {"action": "discard", "ids": [todo["id"]]}
+    return todo | {"action": "cancel", "ids": [todo["id"]], "concurrency_key": "k", "priority": "high"}
 
 
 def create_delivery(operator, queue, resource):

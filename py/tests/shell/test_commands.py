@@ -271,7 +271,7 @@ def test_the_commands_for_webhooks_in_the_documentation_work(cli, base_url, tmp_
 
 def test_the_list_of_todos_shows_which_are_blocked(cli, admin):
     cli.text(f"todo create agent work Last --after {admin.create_todo()}")
-    assert re.search(r"blocked +todos +Last", cli.text("todo list"))
+    assert re.search(r"blocked +Last +Waits for 1 todo", cli.text("todo list"))
 
 
 def test_an_endpoint_shows_the_settings_it_was_vended_with_and_its_credentials(cli, admin):
@@ -287,7 +287,7 @@ def test_an_endpoint_shows_the_settings_it_was_vended_with_and_its_credentials(c
 
 def test_a_command_takes_several_ids_and_stops_at_the_first_error(cli, admin):
     first, second, third = (admin.create_todo() for _ in range(3))
-    cli.text(f"todo discard {first} {second} unknown {third}", status=1)
+    cli.text(f"todo cancel {first} {second} unknown {third}", status=1)
     lines = cli.text(f"todo show {first} {second} {third} --json").splitlines()
     assert [json.loads(line)["todo"]["state"] for line in lines] == ["failed", "failed", "pending"]
 
@@ -297,3 +297,16 @@ def test_free_text_is_not_split_at_commas(cli, admin):
     cli.text(f"todo ask {todo['id']} Merge? --choices 'Yes, now' --choices No")
     assert cli.json("todo questions")["questions"][0]["choices"] == ["Yes, now", "No"]
     assert cli.json("webhook create agent work open --ignore-fields a=b,c")["webhook"]["ignore_fields"] == ["a=b,c"]
+
+
+def test_priority_keys_and_cancel(cli):
+    first = cli.json("todo create agent work First --concurrency-key pr --instructions Review")["todo"]["id"]
+    cli.text(f"todo claim {first}")
+    for title in "Second", "Third":
+        merged = cli.json(f"todo create agent work {title} --concurrency-key pr --debounce-seconds 0")["todo"]["id"]
+    assert "PRIORITY" not in cli.text("todo list")
+    cli.text(f"todo set-priority {merged} high")
+    assert re.search(r"blocked +high +Third", cli.text("todo list"))
+    assert re.search(r"(?s)Another todo has its key: First.*merged:\n.*\n +Second", cli.text(f"todo show {merged}"))
+    assert cli.json("todo cancel-by-key agent pr --reason Closed") == {"canceled": 2}
+    assert cli.json(f"todo cancel {first} --force")["todo"]["status"] == "canceled"

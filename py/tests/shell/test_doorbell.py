@@ -131,3 +131,11 @@ def test_a_client_that_stops_reading_is_dropped(admin, agent, monkeypatch, caplo
     with closing(Stream(agent)):
         wait_until(lambda: "its client stopped reading" in caplog.text)
         wait_for_streams(admin, 0)
+
+
+def test_the_highest_priority_rings_first(admin, agent, open_stream):
+    stream = open_stream(agent)
+    wait_for_streams(admin, 1)
+    admin.column("""select switchboard.create_todos('agent', '[{"queue": "work", "title": "Routine"},
+        {"queue": "work", "title": "Urgent", "priority": "high"}]')""")
+    assert "Urgent" in next(stream.rings)["content"]

@@ -154,3 +154,21 @@ def test_a_large_claim_is_bounded_and_begins_with_the_lease(admin, agent):
     assert todo["lease_token"] in text[:200]
     assert title in text
     assert todo["payload_truncated"]
+
+
+def test_a_claim_has_the_fields_of_flow_control_only_if_they_are_used(admin, base_url):
+    agent = admin.vend(base_url, tools=[*TOOLS, "release", "cancel_by_key"])
+    fields = {"priority", "concurrency_key", "merged", "instructions", "cancel_requested"}
+    for title, priority in ("First", "high"), ("Second", "low"):
+        agent.call("create_todo", queue="work", title="Plain", concurrency_key="", debounce_seconds=0)
+        agent.call("create_todo", queue="work", title=title, priority=priority, concurrency_key="k", debounce_seconds=0)
+    todo = agent.call("claim_next")["todo"]
+    assert (todo["title"], todo["priority"], todo["concurrency_key"]) == ("Second", "high", "k")
+    assert todo["merged"] == [{"title": "First", "payload": {}}]
+    assert not fields & agent.call("claim_next")["todo"].keys()
+
+    assert agent.call("cancel_by_key", concurrency_key="k", reason="Closed") == {"canceled": 1}
+    marked = agent.call("heartbeat", **lease(todo))["todo"]
+    assert (marked["cancel_requested"], marked["cancel_reason"]) == (True, "Closed")
+    assert agent.call("release", **lease(todo))["todo"]["status"] == "canceled"
+    assert agent.call("create_todo", queue="work", title="x", instructions="x")["error"]["field"] == "instructions"

@@ -14,6 +14,7 @@ from switchboard.register import OBJECTS, OPERATIONS
 
 LARGE = 'é"\\😀\x01' * 5000
 LONG = "\x01" * 2000  # a control character takes six bytes in JSON
+INSTRUCTIONS = '"\n' * 4096
 QUEUES = [str(number).rjust(63, "q") for number in range(32)]
 
 
@@ -54,6 +55,7 @@ def create_largest_todos(admin, count):
     for number in range(count):
         fields = {"title": LONG[:500], "kind": LONG[:128], "source": LONG[:128], "payload": LARGE, "after": after}
         key = f"{LONG[:511]}{number}"
+        fields |= {"concurrency_key": key, "instructions": INSTRUCTIONS}
         todo_id = run(admin, "create_todo", endpoint="agent", queue="work", idempotency_key=key, **fields)["todo"]["id"]
         for _ in range(2):
             run(admin, "claim", id=todo_id)
@@ -78,8 +80,23 @@ def test_a_todo_is_cut_and_can_be_read_in_pieces(admin, agent):
     call(agent, "heartbeat", progress=LONG[:1000], **lease(todo))
     following = call(agent, "complete", result=LARGE, claim_next=True, **lease(todo))["next"]["todo"]
     assert following["conversation_truncated"]
+    assert todo["instructions"] == following["instructions"] == INSTRUCTIONS
     assert call(agent, "get_todo", id=todo["id"])["todo"]["result_truncated"]
     assert run(admin, "get_todo", id=todo["id"])["todo"]["payload"] == LARGE
+
+
+@pytest.mark.parametrize(("count", "payload"), [(5, LARGE[:8000]), (101, LARGE[:500])], ids=["few", "many"])
+def test_merged_todos_are_cut_and_can_be_read_in_pieces(admin, agent, count, payload):
+    titles, instructions = [f"Push {number}" * 9 for number in range(count)], "\x01" * 8192
+    todo = {"endpoint": "agent", "queue": "work", "concurrency_key": "pr", "debounce_seconds": 0}
+    for title in titles:
+        run(admin, "create_todo", **todo, title=title, payload=payload, instructions=instructions)
+    todo = call(agent, "claim_next")["todo"]
+    assert todo["merged_truncated"] is todo["instructions_truncated"] is True
+    assert count > 5 or [part["title"] for part in todo["merged"]] == titles[:-1]
+    merged = json.loads(read_pieces(agent, "get_todo", id=todo["id"], field="merged"))
+    assert merged == [{"title": title, "payload": payload} for title in titles[:-1]]
+    assert json.loads(read_pieces(agent, "get_todo", id=todo["id"], field="instructions")) == instructions
 
 
 def test_the_result_of_a_task_is_cut(admin, agent):
@@ -142,6 +159,19 @@ def test_long_lists_of_webhooks_and_hooks_omit_fields(admin, agent):
         assert "omitted_fields" not in run(admin, tool)
 
 
+def test_long_lists_of_schedules_have_pages_and_omit_titles(admin, base_url):
+    agent = admin.vend(base_url, tools=["list_schedules"])
+    run(admin, "update_endpoint", endpoint="agent", queues=QUEUES)
+    fields = {"cron": "0," * 95 + "10 * * * *", "tz": "America/Argentina/Buenos_Aires", "title": LONG[:500]}
+    for name in QUEUES:
+        run(admin, "set_schedule", endpoint="agent", name=name, queue=name, payload=LARGE, **fields)
+        run(admin, "run_schedule", endpoint="agent", name=name)
+    first = call(agent, "list_schedules")
+    second = call(agent, "list_schedules", before=first["next_before"])
+    assert first["omitted_fields"] == ["title"]
+    assert [schedule["name"] for schedule in first["schedules"] + second["schedules"]] == sorted(QUEUES)
+
+
 # The lists that have no pages, and what limits each.
 BOUNDED = {
     "deferred": "32 queues",
@@ -149,7 +179,8 @@ BOUNDED = {
     "windows": "the last 30",
     "get_admission_policy.audit": "the last 20; list_audit has the others",
     "credentials": "100 old ones",
-    "jobs": "8 jobs",
+    "jobs": "9 jobs",
+    "next_times": "the next 5",
     "intervals": "60 intervals",
     "stalled_queues": "first_items",
     "self_feeding_queues": "first_items",
@@ -158,6 +189,7 @@ BOUNDED = {
     "after": "the first 50",
     "blocked_by": "the first 20",
     "conversation": "8,000 bytes",
+    "merged": "100 todos or 256 KiB",
     "choices": "10 choices",
     "errors": "the first 3",
     "reasons": "the reasons for refusing a delivery",

@@ -142,3 +142,10 @@ def test_stopping_the_server_answers_waiting_claims(admin, start_process, thread
     process.terminate()
     assert answer.result(5)["empty"]
     assert process.wait(10) == 0
+
+
+def test_a_waiting_claim_gets_the_highest_priority(admin, agent, threads):
+    answer = start_waiting(admin, agent, threads)
+    admin.column("""select switchboard.create_todos('agent', '[{"queue": "work", "title": "Routine"},
+        {"queue": "work", "title": "Urgent", "priority": "high"}]')""")
+    assert answer.result(30)["todo"]["title"] == "Urgent"

@@ -18,6 +18,8 @@ EVERY_PROBLEM = """
            ask('agent', id_of('asks'), 'w', 'Merge?'), ask('agent', id_of('answered'), 'w', 'Deploy?'),
            answer('agent', id_of('answered'), 'Yes'), release('agent', id_of('released'), 'w', p_reason => 'Busy'),
            create_todo('agent', 'inbox', 'waits', p_after => array[id_of('dead')]);
+    select set_schedule('agent', 'removed', '@daily', 'old', 'r'), set_schedule('agent', 'busy', '@daily', 'used', 'b');
+    update switchboard_private.schedules set skips = 3, last_todo_id = id_of('long') where name = 'busy';
     select update_endpoint('agent', '{inbox,reviews,zero,used,zone,slow}');
     select pause_queue('agent', 'reviews', null, 'Ill'), set_admission_policy('agent', 'zero', '{"max_in_flight": 0}');
     select set_admission_policy('agent', q, '{"max_claims_per_window": 1, "window": {"period": "day"}}')
@@ -53,12 +55,14 @@ def test_each_problem_has_a_sentence_and_is_documented(read):
         "2 todos are ready, but nobody claims them | "
         "The endpoint may not claim. Grant it claim_next, or check the program that claims for it in SQL.",
         "3 todos are ready, but nobody claims them | Check that a worker is running.",
-        '1 todo is in the removed queue "old" | Add the queue to the endpoint again, or move or discard its todos.',
+        '1 todo is in the removed queue "old" | Add the queue to the endpoint again, or move or cancel its todos.',
         "The time zone of the budget no longer exists | ",
+        'The schedule "removed" cannot run | Its queue no longer exists.',
         "The queue may be feeding itself | 12 todos in a row came from its own agent.",
         "w has worked on one todo for over an hour | long",
         "1 dead letter | ",
         "1 todo is blocked by a dead letter | dead",
+        'The schedule "busy" was skipped 3 times | Its last todo has not ended.',
         "A notify hook is failing | example.com: HTTP 500",
         "1 delivery was refused in the last hour | github: bad signature",
         "1 todo is waiting for a budget of 0 | Nothing can be claimed until you raise or remove the budget.",
@@ -75,8 +79,11 @@ def test_each_problem_has_a_sentence_and_is_documented(read):
 def test_a_listed_todo_says_why_it_failed_waits_or_is_back(read):
     assert {todo["title"]: todo["reason"] for todo in read("list_todos")["todos"] if "reason" in todo} == {
         "dead": "Disk full",
-        "asks": "Merge?",
+        "asks": "Waits for an answer: Merge?",
         "answered": "Answered: Yes",
         "released": "Last attempt released: Busy",
-        "waits": "Waits for 1 todo; blocked by a dead letter",
+        "waits": "Waits for a dead letter",
+        "o": "Its queue was removed from the endpoint",
+        "z": "Its queue is paused",
+        "github": "Waits to be released from quarantine",
     }

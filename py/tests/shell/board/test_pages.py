@@ -20,6 +20,8 @@ def test_all_pages_are_linked_escaped_and_private(visitor, admin, agent, base_ur
     run(admin, "pause_queue", endpoint="agent", queue="work", reason=HOSTILE)
     run(admin, "create_notify_hook", endpoint="agent", url="https://a.example/<marquee>")
     run(admin, "update_webhook", id=sender.webhook_id, ignore_actors=[HOSTILE])
+    texts = {"title": HOSTILE, "instructions": f"</textarea>{HOSTILE}", "payload": [f"</textarea>{HOSTILE}"]}
+    run(admin, "set_schedule", endpoint="agent", name="yearly", cron="@yearly", queue="work", **texts)
     admin.vend(base_url, "other")
     stranger = Visitor.from_link(base_url + link_path(admin, "owner-of-other"))
 

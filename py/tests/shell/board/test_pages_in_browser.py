@@ -78,7 +78,7 @@ def test_the_pages_for_secrets_confirmations_errors_and_signing_in(page, base_ur
     problems = find_problems(page, base_url)
     page.goto("/endpoints/agent")
     page.get_by_role("button", name="Revoke endpoint").click()
-    page.get_by_role("link", name="Cancel").wait_for()
+    page.get_by_role("link", name="Go back").wait_for()
     problems += find_problems(page, base_url)
     for path in "/endpoints/unknown", "/sign-in":
         page.goto(path)

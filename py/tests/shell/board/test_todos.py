@@ -21,7 +21,7 @@ def test_the_actions_of_a_todo(visitor, admin, agent):
     for label, state in ("Release", "pending"), ("Claim", "claimed"), ("Fail", "failed"), ("Retry", "pending"):
         visitor.press(path, label)
         assert admin.states() == [state]
-    assert "The todo was canceled" in visitor.confirm(path, "Discard").text
+    assert "The todo was canceled" in visitor.confirm(path, "Cancel todo").text
     visitor.press(path, "Retry")
     visitor.press(path, "Claim")
     assert "dead letter" in visitor.press(path, "Fail", retry="false").text
@@ -36,15 +36,15 @@ def test_the_actions_of_a_todo(visitor, admin, agent):
 def test_a_canceled_todo_is_told_from_a_dead_letter_by_its_status(visitor, admin):
     failed, canceled = admin.create_todo("Failed"), admin.create_todo("Unwanted")
     run(admin, "claim", id=failed)
-    run(admin, "fail", id=failed, result={"error": "discarded"}, retry=False)
-    run(admin, "discard", id=canceled)
-    for id, status, buttons in (failed, "dead_letter", {"Retry", "Discard"}), (canceled, "canceled", {"Retry"}):
+    run(admin, "fail", id=failed, result={"error": "canceled"}, retry=False)
+    run(admin, "cancel", id=canceled)
+    for id, status, buttons in (failed, "dead_letter", {"Retry", "Cancel"}), (canceled, "canceled", {"Retry"}):
         listed = parse(visitor.get(f"/todos?status={status}"))
         assert [box["value"] for box in listed.select("input[name=ids]")] == [id]
         assert {button.text for button in listed.select(".bulk button[value]")} == buttons | {"Move"}
         actions = parse(visitor.get(f"/todos/{id}")).find(id="actions")
         assert actions.select_one(".badge").text == status.replace("_", " ")
-        assert {button.text.strip() for button in actions.select("button")} == buttons
+        assert {button.text.split()[0] for button in actions.select("button")} == buttons
     assert "1 dead letter" in parse(visitor.get("/")).find(id="problems").text
 
 
@@ -59,7 +59,8 @@ def test_a_problem_links_to_the_todos_that_nobody_can_claim(visitor, admin, crea
     run(admin, "update_endpoint", endpoint="agent", queues=["work"])
     found = {}
     for link in parse(visitor.get("/problems")).find_all("a", string="Show todos"):
-        found[link.find_parent("li").strong.text] = [a.text for a in parse(visitor.get(link["href"])).select("td a")]
+        titles = parse(visitor.get(link["href"])).select("td > a")
+        found[link.find_parent("li").strong.text] = [title.text for title in titles]
     assert found == {
         '1 todo is in the removed queue "old"': ["Left behind"],
         f"1 todo is assigned to {login}, which is no longer bound": ["Assigned"],
@@ -85,7 +86,7 @@ def test_a_created_todo_says_why_it_waits(visitor, admin):
     run(admin, "pause_queue", endpoint="agent", queue="work", reason="Release freeze")
     row = parse(visitor.press("/todos", "Create todo", title="Build", queue="work")).tbody.tr
     assert all(word in row.text for word in ["deferred", "paused", "Release freeze", "operator"])
-    run(admin, "discard", id=row.input["value"])
+    run(admin, "cancel", id=row.input["value"])
     todo = run(admin, "create_todo", endpoint="agent", queue="work", title="Deploy", after=[row.input["value"]])["todo"]
     text = parse(visitor.get(f"/todos/{todo['id']}")).find(id="dependencies").text
     assert "canceled Build Retry it" in " ".join(text.split())
@@ -138,7 +139,7 @@ def test_a_bulk_action_uses_the_filters_of_the_list_and_names_its_target(visitor
     page = visitor.get("/todos?queue=%20")
     form = form_values(parse(page).select_one(".todo-list")) | {"all_matching": "true"}
     confirmation = visitor.post(page.url, data=form | {"action": "move", "to_queue": "later"})
-    changed = visitor.post(page.url, data=form | {"action": "discard", "_confirmed": "true"})
+    changed = visitor.post(page.url, data=form | {"action": "cancel", "_confirmed": "true"})
     assert f"{len(rows(page))} changed" in changed.text
     assert parse(confirmation).h1.text == "Move all matching todos to later?"
 
@@ -149,3 +150,68 @@ def test_a_question_in_a_removed_queue_has_no_broken_link(visitor, admin):
     run(admin, "ask", id=id, question="Merge it?")
     run(admin, "update_endpoint", endpoint="agent", queues=["other"])
     assert {visitor.get(link["href"]).status_code for link in parse(visitor.get("/")).select("#problems a")} == {200}
+
+
+def test_every_todo_that_is_not_ready_says_why_and_links_to_what_it_waits_for(visitor, admin, agent):
+    def create(title, queue="work", **arguments):
+        return run(admin, "create_todo", endpoint="agent", queue=queue, title=title, **arguments)["todo"]["id"]
+
+    run(admin, "update_endpoint", endpoint="agent", queues=["work", "old", "paused"])
+    holder, canceled, retrying = create("Holder", concurrency_key="a"), create("Unwanted"), create("Retrying")
+    run(admin, "cancel", id=canceled)
+    run(admin, "claim", id=retrying)
+    run(admin, "fail", id=retrying, result="Timeout")
+    debounced, *_ = [create("Push", concurrency_key="b", debounce_seconds=600) for _ in range(3)]
+    run(admin, "update_webhook", id=(sender := agent.create_webhook()).webhook_id, quarantine=True)
+    sender.deliver()
+    [event] = run(admin, "list_events")["events"]
+    expected = {
+        retrying: ("Waits for its next attempt: Timeout", None),
+        debounced: ("Waits for more todos to merge. 2 todos were merged into it", None),
+        create("Later", available_at="2099-01-01T00:00:00Z"): ("Waits for its start time", None),
+        create("Next", concurrency_key="a"): ("Another todo has its key: Holder", f"/todos/{holder}"),
+        create("After", after=[holder, canceled]): ("2 todos, including a canceled todo", f"/todos/{canceled}"),
+        create("Old", "old"): ("Its queue was removed", "/endpoints/agent/settings"),
+        create("Paused", "paused"): ("Its queue is paused: Freeze", "/queues/agent/paused"),
+        event["todo_id"]: ("released from quarantine", f"/deliveries/{event['id']}"),
+    }
+    run(admin, "update_endpoint", endpoint="agent", queues=["work", "paused"])
+    run(admin, "pause_queue", endpoint="agent", queue="paused", reason="Freeze")
+    listed = parse(visitor.get("/todos"))
+    for id, (text, address) in expected.items():
+        for line in listed.select_one(f"#row-{id} small"), parse(visitor.get(f"/todos/{id}")).find(id="reason"):
+            assert text in line.text
+            assert (line.a and line.a["href"]) == address
+
+
+def test_a_todo_gets_a_priority_and_a_claim_is_canceled_with_its_key(visitor, admin, agent):
+    fields = {"queue": "work", "concurrency_key": "pr#1", "debounce_seconds": "0", "instructions": "Review it."}
+    visitor.press("/todos", "Create todo", title="First", **fields)
+    listed = visitor.press("/todos", "Create todo", title="Second", **fields)
+    assert "was merged into one" in listed.text
+    path = parse(listed).select_one("td a")["href"]
+    page = parse(visitor.press(path, "Set priority", priority="high"))
+    assert "high priority" in page.find(id="actions").text
+    assert (page.select_one(".instructions").text, page.select_one(".merged summary").text) == ("Review it.", "First")
+    agent.call("claim_next")
+    visitor.press("/todos", "Create todo", title="Third", **fields)
+    admin.create_todo("Other")
+    assert len(rows(visitor.get(page.find("a", string="pr#1")["href"]))) == 2
+
+    page = visitor.press(visitor.press(path, "Cancel todo"), "Cancel todo", reason="Closed")
+    assert "Cancel requested, waits for its worker to stop: Closed" in page.text
+    visitor.confirm(path, "Cancel all with this key")
+    assert admin.states() == ["claimed", "failed", "pending"]
+    assert "Closed" in parse(visitor.confirm(path, "End the claim now")).find(id="facts").text
+    assert admin.states() == ["failed", "failed", "pending"]
+    assert "Nothing needs your attention" in visitor.get("/problems").text
+    assert "canceled the todos with the concurrency key pr#1" in visitor.get("/audit").text
+
+
+def test_the_page_of_a_todo_with_the_most_text_stays_small(visitor, admin):
+    fields = {"title": "&" * 500, "payload": ["&" * 300] * 6, "concurrency_key": "&" * 512, "instructions": "&" * 8192}
+    for _ in range(101):
+        id = run(admin, "create_todo", endpoint="agent", queue="work", debounce_seconds=0, **fields)["todo"]["id"]
+    run(admin, "claim", id=id)
+    run(admin, "fail", id=id, result="&" * 50_000)
+    assert len(visitor.get(f"/todos/{id}").content) < 70_000  # the styles and scripts take 22 kB
