@@ -135,6 +135,6 @@ def test_only_a_lost_claim_waits_for_its_lease(admin, cluster, clients):
     set_clock(admin, f"timestamptz '{todo['lease_expires_at']}' - interval '1 second'")
     assert clients.work() is None
     set_clock(admin, f"timestamptz '{todo['lease_expires_at']}' + interval '1 second'")
-    assert clients.work() == second
+    assert wait_until(clients.work) == second  # A claim skips the todo while a server's maintenance has locked it.
     assert attempts(admin, "expired") == [second]
     assert_each_todo_was_done_once(admin, clients)
