@@ -1,4 +1,4 @@
--- Setting and running schedules. Whoever creates a schedule's todo or changes its next time has locked its row.
+-- Setting and running schedules. Lock a schedule's row before you create its todo or change its next time.
 
 create or replace function switchboard.set_schedule(
     p_endpoint     text,

@@ -3,7 +3,7 @@
 -- A todo asks for its key when it would otherwise become pending, and is blocked on the key until pass_key gives it
 -- the key. It keeps the key until it ends or asks a person.
 --
--- Whoever adds a todo to a key, or ends one, locks the key's row first, and the todos second. Claims and maintenance
+-- A call that adds or ends a todo with a key locks the key's row first, and the todos second. Claims and maintenance
 -- use try_lock_key, and come back later if that fails. See also "Deadlocks" in todos/dependencies.sql.
 
 -- Returns true, or null without a key, so that a query can call it in WHERE, before it locks the todo.

@@ -1,4 +1,4 @@
-# A schedule is due. Whoever comes first creates the only todo, and the job never waits.
+# A schedule is due. The first call creates the only todo, and the job never waits.
 
 setup {
     do $$ begin

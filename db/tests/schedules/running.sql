@@ -91,7 +91,7 @@ select expect_error(format('or call %s for %s', operation, name),
 from (values ('set_schedule', :'own'::jsonb), ('delete_schedule', '{}')) calls (operation, arguments),
      unnest('{hourly,a-queue}'::text[]) name;
 select api('ada', 'set_schedule', :'own'::jsonb || '{"endpoint": "agent"}'), api('agent', 'set_schedule', :'own');
-select expect_json('a todo has the trust mode of whoever set the schedule last',
+select expect_json('a todo has the trust mode of the last set_schedule',
     api('ada', 'run_schedule', '{"endpoint": "agent", "name": "own"}'), '{"todo": {"trust_mode": "agent"}}');
 select is(api('agent', 'delete_schedule', '{"name": "own"}'), '{"deleted": true}', 'it can delete its own');
 select expect_json('which is logged', api('ada', 'list_audit', '{"subject": "schedule:own"}'),
